@@ -25,7 +25,8 @@ target_sources(broker_admin PRIVATE
     services/shard_service.cpp services/spread_queues.cpp status_page.cpp topic_views.cpp
     tree/level.cpp tree/live_topics.cpp tree/search.cpp tree/topic_tree.cpp tree/topic_watch.cpp
     tree/tree_query.cpp tree/values.cpp "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp")
-target_sources(broker_admin PRIVATE admin_socket.cpp admin_target.cpp local_peer.cpp)
+target_sources(broker_admin PRIVATE
+    admin_call.cpp admin_socket.cpp admin_target.cpp call_description.cpp local_peer.cpp)
 target_sources(broker_server PRIVATE services/shard_leaders.cpp services/upkeep_service.cpp)
 target_sources(broker_admin PRIVATE
     apply/tenant_stage.cpp services/tenant_service.cpp tenants/tenant_remover.cpp

@@ -268,10 +268,7 @@ AdminLogin AdminAccess::log_in_locally(const grpc::ServerContext& context) const
     return {Verdict::Accepted, "loopback", AdminRole::Admin};
 }
 
-grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole needed,
-                                std::string& who) const {
-    const AdminLogin login = log_in(context);
-    who = login.who;
+grpc::Status check_role(const AdminLogin& login, AdminRole needed) {
     switch (login.verdict) {
         case Verdict::Unauthenticated:
             return {grpc::StatusCode::UNAUTHENTICATED, login.refusal};
@@ -284,7 +281,7 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
     }
     if (includes(login.role, needed)) return grpc::Status::OK;
     return {grpc::StatusCode::PERMISSION_DENIED,
-            fmt::format("{} has the role {}, but this request requires the role {}", who,
+            fmt::format("{} has the role {}, but this request requires the role {}", login.who,
                         to_string(login.role),
                         needed == AdminRole::Inspect ? "admin or inspect" : to_string(needed))};
 }

@@ -111,6 +111,9 @@ struct AdminLogin {
     [[nodiscard]] bool accepted() const { return verdict == Verdict::Accepted; }
 };
 
+// Ok, UNAUTHENTICATED, PERMISSION_DENIED without the role, or UNAVAILABLE.
+[[nodiscard]] grpc::Status check_role(const AdminLogin& login, AdminRole needed);
+
 using JwtLogin = std::function<AdminLogin(std::string_view token, bool may_wait)>;
 
 class AdminAccess {
@@ -127,10 +130,7 @@ class AdminAccess {
     void listens_on(std::string address) { address_ = std::move(address); }
     // See AdminOptions::has_logins.
     void set_has_logins(bool has) { has_logins_.store(has); }
-    // Ok, and for the log who it is; UNAUTHENTICATED, PERMISSION_DENIED without the role, or
-    // UNAVAILABLE. Like log_in() for a call, it may wait some seconds for the key of a JWT.
-    [[nodiscard]] grpc::Status admit(const grpc::ServerContext& context, AdminRole needed,
-                                     std::string& who) const;
+    // It may wait some seconds for the key of a JWT.
     [[nodiscard]] AdminLogin log_in(const grpc::ServerContext& context) const;
     // For an admin token or a JWT. Never blocks, unless `may_wait`.
     [[nodiscard]] AdminLogin log_in(std::string_view token, bool may_wait = false) const;

@@ -18,6 +18,10 @@ using cluster::NodeSummary;
 
 }  // namespace
 
+grpc::Status status_of(const Status& status) {
+    return status.ok() ? grpc::Status::OK : status_of(status.error());
+}
+
 grpc::Status status_of(const Error& error) {
     switch (error.code) {
         case ErrorCode::InvalidArgument:

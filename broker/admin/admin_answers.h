@@ -22,6 +22,7 @@ class Node;
 namespace quorate::broker {
 
 [[nodiscard]] grpc::Status status_of(const Error& error);
+[[nodiscard]] grpc::Status status_of(const Status& status);
 // What `meta` has said to an order.
 [[nodiscard]] grpc::Status status_of(cluster::MetaCode code, const cluster::NodeOrder& order);
 [[nodiscard]] grpc::Status not_found(const char* kind, const std::string& name);

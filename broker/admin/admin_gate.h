@@ -1,61 +1,46 @@
-// What every method of the administration services passes: who may, and what is noted of it.
+// The one wrapper around every admin method. It checks the role of the method's row before the
+// method runs, and notes the call afterwards. A method without a row is refused to everybody.
 //
-// Thread: gRPC's. Owner: the AdminServer. Errors: those of AdminAccess::admit, or of the act.
+// gRPC's interceptors cannot refuse a call, so the gate registers a handler of its own for each
+// method, which passes the call on to the generated one. That covers every transport.
+//
+// Thread: gRPC's. Owner: the AdminServer; it outlives gRPC's server. Errors: see check_role().
 #pragma once
 
 #include <functional>
-#include <optional>
-#include <string>
-#include <utility>
+#include <memory>
+#include <vector>
 
-#include "broker/admin/admin_access.h"
-#include "broker/admin/admin_target.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/services/call_meter.h"
 #include "proto/base/log.h"
 
 namespace quorate::broker {
 
-// What an act changes, for the audit log.
-struct AdminChange {
-    std::string before{};
-    std::string after{};
-};
-
-// A call, with what its request adds to the row of its method.
-struct AdminCall {
-    const grpc::ServerContext& context;
-    bool dry_run = false;
-    std::optional<AdminRole> role{};  // that this request needs
-    std::string detail{};             // follows the name of the act
-};
-
 class AdminGate {
   public:
     // `audit` may be null.
-    AdminGate(const AdminAccess& access, const CallMeter& calls,
-              std::function<void(const AdminAct&)> audit, const Log& log)
-        : access_(access), calls_(calls), audit_(std::move(audit)), log_(log) {}
+    AdminGate(const AdminAccess& access, std::function<void(const AdminAct&)> audit,
+              const Log& log);
+    ~AdminGate();
+    AdminGate(const AdminGate&) = delete;
+    AdminGate& operator=(const AdminGate&) = delete;
 
-    [[nodiscard]] grpc::Status may_look(const grpc::ServerContext& context) const;
-    // Requires: he may look.
-    [[nodiscard]] AdminTokens::Holder caller(const grpc::ServerContext& context) const;
-    // What changes something, or shows secrets: done by those who may, and the log says by whom.
-    // `change` is looked at when it is done.
-    [[nodiscard]] grpc::Status perform(const AdminCall& call, const std::string& on,
-                                       const std::function<grpc::Status()>& act,
-                                       const AdminChange& change = {}) const;
+    // Once. Requires: no method takes a stream of requests.
+    void offer(std::vector<AdminService> services, CallMeter& meter, grpc::ServerBuilder& builder);
+
+    [[nodiscard]] const AdminAccess& access() const { return access_; }
     // Writes it to the log and the audit log.
     void note(const AdminAct& act) const;
-    [[nodiscard]] bool from_console(const grpc::ServerContext& context) const {
-        return access_.browser_of(context).has_value();
+    void audit(const AdminAct& act) const {
+        if (audit_) audit_(act);
     }
-    [[nodiscard]] std::string peer_of(const grpc::ServerContext& context) const;
 
   private:
     const AdminAccess& access_;
-    const CallMeter& calls_;
     const std::function<void(const AdminAct&)> audit_;
     const Log log_;
+    std::vector<std::unique_ptr<grpc::Service>> services_;
 };
 
 }  // namespace quorate::broker

@@ -83,45 +83,26 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions&
     return grpc::experimental::TlsServerCredentials(out);
 }
 
-}  // namespace
-
-class AdminServer::Impl final : public v1::Admin::Service {
+// The service quorate.v1.Admin.
+class MainService final : public v1::Admin::Service {
   public:
-    Impl(AdminTarget target, std::optional<AdminTokens> tokens, const AdminOptions& options,
-         const Log& log)
-        : access(
-              std::move(tokens), [this] { return tokens_among(*target_.definitions.users()); },
-              options.jwt),
-          target_(std::move(target)),
-          nodes_(target_.nodes),
-          tails_(options.console.tails),
-          log_(log),
-          calls_(options.calls != nullptr ? *options.calls : own_calls_),
-          gate_(access, calls_, options.audit, log),
-          health_service_(make_health_service(options.health)) {}
+    MainService(const AdminTarget& target, TailLimit& tails, const Log& log)
+        : target_(target),
+          nodes_(target.nodes),
+          tails_(tails),
+          users_(target),
+          lists_(target, log) {}
 
-    [[nodiscard]] const AdminGate& gate() const { return gate_; }
-
-    void use_tokens(AdminTokens tokens) {
-        for (const std::string& warning : tokens.warnings()) {
-            log_.warn({"admin_tokens_warning", "the admin tokens file needs attention"},
-                      {{"warning", warning}});
-        }
-        access.use(std::move(tokens));
-    }
-
-    grpc::Status ClusterStatus(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status ClusterStatus(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                v1::ClusterStatusReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         fill(*summary, *reply);
         return grpc::Status::OK;
     }
 
-    grpc::Status NodeList(grpc::ServerContext* context, const v1::NodeListRequest*,
+    grpc::Status NodeList(grpc::ServerContext*, const v1::NodeListRequest*,
                           v1::NodeListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : summary->nodes)
@@ -129,9 +110,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return grpc::Status::OK;
     }
 
-    grpc::Status GroupList(grpc::ServerContext* context, const v1::GroupListRequest*,
+    grpc::Status GroupList(grpc::ServerContext*, const v1::GroupListRequest*,
                            v1::GroupListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const GroupSummary& each : summary->groups)
@@ -156,19 +136,19 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return carry_out(NodeOrder::Verb::Forget, *context, *request, *reply);
     }
 
-    grpc::Status UserList(grpc::ServerContext* context, const v1::UserListRequest* request,
+    grpc::Status UserList(grpc::ServerContext*, const v1::UserListRequest* request,
                           v1::UserListReply* reply) override {
-        return users_.list(*context, *request, *reply);
+        return users_.list(*request, *reply);
     }
-    grpc::Status UserShow(grpc::ServerContext* context, const v1::UserShowRequest* request,
+    grpc::Status UserShow(grpc::ServerContext*, const v1::UserShowRequest* request,
                           v1::User* reply) override {
-        return users_.show(*context, *request, *reply);
+        return users_.show(*request, *reply);
     }
     grpc::Status UserPut(grpc::ServerContext* context, const v1::UserPutRequest* request,
                          v1::UserReply* reply) override {
-        AdminChange told;
+        AdminChange& told = AdminCall::of(*context).change;
         const auto before = target_.definitions.users();
-        grpc::Status status = users_.put(*context, *request, told);
+        grpc::Status status = users_.put(*request, told);
         if (status.ok()) users_.name_opened(*request, before, *reply);
         reply->set_created(told.before == "none" && !request->dry_run());
         return status;
@@ -182,9 +162,9 @@ class AdminServer::Impl final : public v1::Admin::Service {
                             v1::UserReply* reply) override {
         return users_.remove(*context, *request, *reply);
     }
-    grpc::Status RemovedUserList(grpc::ServerContext* context, const v1::UserListRequest* request,
+    grpc::Status RemovedUserList(grpc::ServerContext*, const v1::UserListRequest* request,
                                  v1::UserListReply* reply) override {
-        return users_.list_removed(*context, *request, *reply);
+        return users_.list_removed(*request, *reply);
     }
     grpc::Status UserForget(grpc::ServerContext* context, const v1::UserForgetRequest* request,
                             v1::UserForgetReply* reply) override {
@@ -194,13 +174,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
                             v1::UserImportReply* reply) override {
         return users_.import_users(*context, *request, *reply);
     }
-    grpc::Status AclList(grpc::ServerContext* context, const v1::AclListRequest* request,
+    grpc::Status AclList(grpc::ServerContext*, const v1::AclListRequest* request,
                          v1::AclListReply* reply) override {
-        return lists_.list(*context, *request, *reply);
+        return lists_.list(*request, *reply);
     }
-    grpc::Status AclGet(grpc::ServerContext* context, const v1::AclGetRequest* request,
+    grpc::Status AclGet(grpc::ServerContext*, const v1::AclGetRequest* request,
                         v1::AclGetReply* reply) override {
-        return lists_.get(*context, *request, *reply);
+        return lists_.get(*request, *reply);
     }
     grpc::Status AclPut(grpc::ServerContext* context, const v1::AclPutRequest* request,
                         v1::AclReply* reply) override {
@@ -214,14 +194,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
                           v1::AclReply* reply) override {
         return lists_.apply(*context, *request, *reply);
     }
-    grpc::Status AclTest(grpc::ServerContext* context, const v1::AclTestRequest* request,
+    grpc::Status AclTest(grpc::ServerContext*, const v1::AclTestRequest* request,
                          v1::AclTestReply* reply) override {
-        return lists_.test(*context, *request, *reply);
+        return lists_.test(*request, *reply);
     }
 
     grpc::Status ClientList(grpc::ServerContext* context, const v1::ClientListRequest* request,
                             grpc::ServerWriter<v1::ClientListReply>* writer) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         NodeId node;
         if (!request->node().empty()) {
             const auto summary = target_.membership.summary();
@@ -234,21 +213,17 @@ class AdminServer::Impl final : public v1::Admin::Service {
             return !context->IsCancelled() && writer->Write(reply);
         });
     }
-    grpc::Status ClientShow(grpc::ServerContext* context, const v1::ClientShowRequest* request,
+    grpc::Status ClientShow(grpc::ServerContext*, const v1::ClientShowRequest* request,
                             v1::ClientShowReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ClientViews(nodes_).show(request->client_id(), *reply);
     }
-    grpc::Status ClientDisconnect(grpc::ServerContext* context,
-                                  const v1::ClientDisconnectRequest* request,
+    grpc::Status ClientDisconnect(grpc::ServerContext*, const v1::ClientDisconnectRequest* request,
                                   v1::ClientDisconnectReply* reply) override {
-        return gate_.perform({*context, request->dry_run()}, request->client_id(),
-                             [&] { return ClientViews(nodes_).disconnect(*request, *reply); });
+        return ClientViews(nodes_).disconnect(*request, *reply);
     }
 
-    grpc::Status TopicExplain(grpc::ServerContext* context, const v1::TopicExplainRequest* request,
+    grpc::Status TopicExplain(grpc::ServerContext*, const v1::TopicExplainRequest* request,
                               v1::TopicExplainReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         // The rules judge whether it is a topic at all.
         std::vector<std::string> words{"publish", request->topic()};
         words.insert(words.end(), request->publisher().begin(), request->publisher().end());
@@ -267,77 +242,45 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     grpc::Status TraceTail(grpc::ServerContext* context, const v1::TraceTailRequest* request,
                            grpc::ServerWriter<v1::TraceTailReply>* writer) override {
-        const auto tail = [&]() -> grpc::Status {
-            // Others need threads, too.
-            const TailLimit::Slot slot(tails_, gate_.from_console(*context));
-            if (!slot.granted()) {
-                return {grpc::StatusCode::RESOURCE_EXHAUSTED,
-                        "too many traces are running through this node; use another node"};
-            }
-            grpc::Status allowed;  // its token may be revoked, or expire
-            const auto sink = [&](const v1::TraceTailReply& reply) {
-                allowed = gate_.may_look(*context);
-                return allowed.ok() && !context->IsCancelled() && writer->Write(reply);
-            };
-            const grpc::Status ended = trace(nodes_, *request, sink);
-            return allowed.ok() ? ended : allowed;
+        // Others need threads, too.
+        const TailLimit::Slot slot(tails_, AdminCall::of(*context).from_console());
+        if (!slot.granted()) {
+            return {grpc::StatusCode::RESOURCE_EXHAUSTED,
+                    "too many traces are running through this node; use another node"};
+        }
+        grpc::Status allowed;  // its token may be revoked, or expire
+        const auto sink = [&](const v1::TraceTailReply& reply) {
+            allowed = AdminCall::of(*context).admit();
+            return allowed.ok() && !context->IsCancelled() && writer->Write(reply);
         };
-        return gate_.perform({*context}, request->only().ShortDebugString(), tail);
+        const grpc::Status ended = trace(nodes_, *request, sink);
+        return allowed.ok() ? ended : allowed;
     }
-    grpc::Status NodeFiguresList(grpc::ServerContext* context, const v1::NodeFiguresRequest*,
+    grpc::Status NodeFiguresList(grpc::ServerContext*, const v1::NodeFiguresRequest*,
                                  v1::NodeFiguresReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         add_figures(nodes_, *reply);
         return grpc::Status::OK;
     }
-    grpc::Status DebugBundle(grpc::ServerContext* context, const v1::DebugBundleRequest*,
+    grpc::Status DebugBundle(grpc::ServerContext*, const v1::DebugBundleRequest*,
                              grpc::ServerWriter<v1::DebugFile>* writer) override {
-        return gate_.perform({*context}, "", [&] {
-            return debug(nodes_, [&](const v1::DebugFile& file) { return writer->Write(file); });
-        });
+        return debug(nodes_, [&](const v1::DebugFile& file) { return writer->Write(file); });
     }
 
-    grpc::Status BackupCreate(grpc::ServerContext* context, const v1::BackupCreateRequest*,
+    grpc::Status BackupCreate(grpc::ServerContext*, const v1::BackupCreateRequest*,
                               grpc::ServerWriter<v1::BackupPiece>* writer) override {
-        return gate_.perform({*context}, "", [&] {
-            v1::BackupPiece piece;
-            const Status made = target_.data.backup([&](std::string_view bytes) {
-                piece.set_bytes(bytes.data(), bytes.size());
-                return writer->Write(piece);
-            });
-            return made.ok() ? grpc::Status::OK : status_of(made.error());
+        v1::BackupPiece piece;
+        const Status made = target_.data.backup([&](std::string_view bytes) {
+            piece.set_bytes(bytes.data(), bytes.size());
+            return writer->Write(piece);
         });
+        return status_of(made);
     }
-
-    void offer(grpc::ServerBuilder& builder) {
-        builder.RegisterService(this);
-        builder.RegisterService(client_service_.get());
-        builder.RegisterService(shard_service_.get());
-        builder.RegisterService(message_service_.get());
-        builder.RegisterService(node_service_.get());
-        builder.RegisterService(overview_service_.get());
-        builder.RegisterService(upkeep_service_.get());
-        builder.RegisterService(tenant_service_.get());
-        builder.RegisterService(queue_service_.get());
-        builder.RegisterService(apply_service_.get());
-        builder.RegisterService(connector_service_.get());
-        builder.RegisterService(history_service_.get());
-        builder.RegisterService(health_service_.get());
-        calls_.watch(builder);
-    }
-
-    AdminAccess access;
-    std::unique_ptr<grpc::Server> server;
-    std::optional<link::BoundedPort> listener;
-    std::optional<AdminSocket> socket;
-    uint16_t port = 0;
 
   private:
     grpc::Status carry_out(NodeOrder::Verb verb, const grpc::ServerContext& context,
                            const v1::NodeOrderRequest& request, v1::NodeOrderReply& reply) {
-        AdminChange change;
-        const auto order = [&] { return give(verb, request, reply, change); };
-        return gate_.perform({context, request.dry_run()}, request.node(), order, change);
+        AdminChange& change = AdminCall::of(context).change;
+        return give(verb, request, reply, change);
     }
 
     grpc::Status give(NodeOrder::Verb verb, const v1::NodeOrderRequest& request,
@@ -364,29 +307,66 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return grpc::Status::OK;
     }
 
-    const AdminTarget target_;
+    const AdminTarget& target_;
     const NodeAsker nodes_;
+    TailLimit& tails_;
+    const UserCalls users_;
+    const AclCalls lists_;
+};
+
+}  // namespace
+
+class AdminServer::Impl {
+  public:
+    Impl(AdminTarget target, std::optional<AdminTokens> tokens, const AdminOptions& options,
+         const Log& log)
+        : target_(std::move(target)),
+          tails_(options.console.tails),
+          log_(log),
+          calls_(options.calls != nullptr ? *options.calls : own_calls_),
+          health_service_(make_health_service(options.health)),
+          access(
+              std::move(tokens), [this] { return tokens_among(*target_.definitions.users()); },
+              options.jwt),
+          gate(access, options.audit, log) {}
+
+    void use_tokens(AdminTokens tokens) {
+        for (const std::string& warning : tokens.warnings()) {
+            log_.warn({"admin_tokens_warning", "the admin tokens file needs attention"},
+                      {{"warning", warning}});
+        }
+        access.use(std::move(tokens));
+    }
+
+    void offer(grpc::ServerBuilder& builder) {
+        std::vector<AdminService> all;
+        all.push_back(make_admin_service<v1::Admin, MainService>(target_, tails_, log_));
+        all.push_back(make_shard_service(target_, tails_));
+        all.push_back(make_apply_service(target_, log_));
+        for (const auto make : {make_client_service, make_connector_service, make_history_service,
+                                make_message_service, make_node_service, make_overview_service,
+                                make_queue_service, make_tenant_service, make_upkeep_service})
+            all.push_back(make(target_));
+        gate.offer(std::move(all), calls_, builder);
+        builder.RegisterService(health_service_.get());  // open to everybody
+    }
+
+  private:
+    const AdminTarget target_;
     TailLimit tails_;
     const Log log_;
     CallMeter own_calls_;
     CallMeter& calls_;
-    const AdminGate gate_;
-    const UserCalls users_{target_, gate_};
-    const AclCalls lists_{target_, gate_, log_};
-    const std::unique_ptr<grpc::Service> client_service_ = make_client_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> shard_service_ =
-        make_shard_service(target_, gate_, tails_);
-    const std::unique_ptr<grpc::Service> message_service_ = make_message_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> overview_service_ = make_overview_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> tenant_service_ = make_tenant_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> queue_service_ = make_queue_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> connector_service_ =
-        make_connector_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> apply_service_ = make_apply_service(target_, gate_, log_);
-    const std::unique_ptr<grpc::Service> history_service_ = make_history_service(target_, gate_);
     const std::unique_ptr<grpc::Service> health_service_;
+
+  public:
+    // Last, because they use the rest.
+    AdminAccess access;
+    AdminGate gate;
+    std::unique_ptr<grpc::Server> server;
+    std::optional<link::BoundedPort> listener;
+    std::optional<AdminSocket> socket;
+    uint16_t port = 0;
 };
 
 AdminServer::AdminServer(Passkey, std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -469,7 +449,7 @@ AdminLogin AdminServer::log_in(std::string_view token) const {
 }
 
 void AdminServer::note(const AdminAct& act) const {
-    impl_->gate().note(act);
+    impl_->gate.note(act);
 }
 
 uint16_t AdminServer::port() const {

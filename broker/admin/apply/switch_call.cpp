@@ -203,10 +203,8 @@ grpc::Status SwitchCall::switch_all(AdminChange& audited) {
     grpc::Status status =
         stage_status(parts_.target.definitions.switch_stage({stage.id(), stage.parts()}));
     if (!status.ok()) return status;
-    const std::string who = parts_.gate.caller(parts_.context).name;
-    const std::string peer = parts_.gate.peer_of(parts_.context);
     for (const Act& act : acts)
-        parts_.gate.note({who, peer, act.act, act.on, "done", act.before, act.after});
+        AdminCall::of(parts_.context).note_part(act.act, act.on, {act.before, act.after});
     if (impact.subscriptions_ended() > 0) {
         parts_.log.warn({"acl_change_ended_subscriptions", "ACL change ended subscriptions"},
                         {{"list", lists.begin()->first},

@@ -11,7 +11,7 @@
 
 #include <quorate/v1/apply.pb.h>
 
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/services/connector_wait.h"
 
 namespace quorate::broker {
@@ -20,7 +20,6 @@ class SwitchCall {
   public:
     struct Parts {
         const AdminTarget& target;
-        const AdminGate& gate;
         const Log& log;
         const grpc::ServerContext& context;
     };

@@ -36,9 +36,7 @@ grpc::Status no_such_list(const AdminTarget& target, const std::string& name) {
 
 }  // namespace
 
-grpc::Status AclCalls::list(const grpc::ServerContext& context,
-                            const v1::AclListRequest& /*request*/, v1::AclListReply& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+grpc::Status AclCalls::list(const v1::AclListRequest& /*request*/, v1::AclListReply& reply) const {
     for (const auto& [name, text] : target_.definitions.rules()) {
         v1::AclSummary& list = *reply.add_lists();
         list.set_name(name);
@@ -48,9 +46,7 @@ grpc::Status AclCalls::list(const grpc::ServerContext& context,
     return grpc::Status::OK;
 }
 
-grpc::Status AclCalls::get(const grpc::ServerContext& context, const v1::AclGetRequest& request,
-                           v1::AclGetReply& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+grpc::Status AclCalls::get(const v1::AclGetRequest& request, v1::AclGetReply& reply) const {
     const cluster::MetaRules rules = target_.definitions.rules();
     const auto found = rules.find(request.name());
     if (found == rules.end()) return no_such_list(target_, request.name());
@@ -58,9 +54,7 @@ grpc::Status AclCalls::get(const grpc::ServerContext& context, const v1::AclGetR
     return grpc::Status::OK;
 }
 
-grpc::Status AclCalls::test(const grpc::ServerContext& context, const v1::AclTestRequest& request,
-                            v1::AclTestReply& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+grpc::Status AclCalls::test(const v1::AclTestRequest& request, v1::AclTestReply& reply) const {
     const auto verdict =
         target_.access.test_rules({request.words().begin(), request.words().end()});
     if (!verdict.ok()) return status_of(verdict.error());
@@ -72,49 +66,43 @@ grpc::Status AclCalls::test(const grpc::ServerContext& context, const v1::AclTes
 
 grpc::Status AclCalls::put(const grpc::ServerContext& context, const v1::AclPutRequest& request,
                            v1::AclReply& reply) const {
-    AdminChange audited;
-    const auto act = [&] {
-        audited = {rules_now(request.name()), request.text()};
-        reply.set_created(audited.before == "none" && !request.dry_run());
-        RulesChanges changes;
-        const grpc::Status valid = check(request.name(), request.text(), nullptr, changes, reply);
-        if (valid.ok()) check_joined(changes, reply);
-        return valid.ok() ? change(changes, trial_of(request.dry_run()), reply) : valid;
-    };
-    return gate_.perform({context, request.dry_run()}, request.name(), act, audited);
+    AdminChange& audited = AdminCall::of(context).change;
+    audited = {rules_now(request.name()), request.text()};
+    reply.set_created(audited.before == "none" && !request.dry_run());
+    RulesChanges changes;
+    const grpc::Status valid = check(request.name(), request.text(), nullptr, changes, reply);
+    if (valid.ok()) check_joined(changes, reply);
+    return valid.ok() ? change(changes, trial_of(request.dry_run()), reply) : valid;
 }
 
 grpc::Status AclCalls::remove(const grpc::ServerContext& context,
                               const v1::AclRemoveRequest& request, v1::AclReply& reply) const {
-    AdminChange audited;
-    const auto act = [&] {
-        audited = {rules_now(request.name()), "none"};
-        v1::RulesTrialQuestion trial = trial_of(request.dry_run());
-        trial.set_open(request.open());
-        if (is_closed_without_lists(target_)) {
-            if (!request.open()) return no_such_list(target_, request.name());
-            audited = {"closed without a list", "open"};
-            return reopen(trial, reply);
-        }
-        if (request.name().empty())
-            return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT,
-                                "expected the name of a list; only a cluster that is closed "
-                                "without any list needs none");
-        if (request.open()) audited.after += ", and open if it was the last";
-        return change({{request.name(), ""}}, trial, reply);
-    };
-    return gate_.perform({context, request.dry_run()}, request.name(), act, audited);
+    AdminChange& audited = AdminCall::of(context).change;
+    audited = {rules_now(request.name()), "none"};
+    v1::RulesTrialQuestion trial = trial_of(request.dry_run());
+    trial.set_open(request.open());
+    if (is_closed_without_lists(target_)) {
+        if (!request.open()) return no_such_list(target_, request.name());
+        audited = {"closed without a list", "open"};
+        return reopen(trial, reply);
+    }
+    if (request.name().empty())
+        return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT,
+                            "expected the name of a list; only a cluster that is closed "
+                            "without any list needs none");
+    if (request.open()) audited.after += ", and open if it was the last";
+    return change({{request.name(), ""}}, trial, reply);
 }
 
 grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclApplyRequest& request,
                              v1::AclReply& reply) const {
-    std::string on;
+    AdminCall& call = AdminCall::of(context);
     std::map<std::string, AdminChange> audited;
     const auto act = [&] {
         RulesChanges changes;
         if (grpc::Status valid = check(request, changes, reply); !valid.ok()) return valid;
         for (const auto& [name, text] : changes) {
-            on += (on.empty() ? "" : ",") + name;
+            call.on += (call.on.empty() ? "" : ",") + name;
             audited[name] = {rules_now(name), text.empty() ? "none" : text};
         }
         v1::RulesTrialQuestion trial = trial_of(request.dry_run());
@@ -129,12 +117,11 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
             try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
         return grpc::Status::OK;
     };
-    grpc::Status status = gate_.perform({context, request.dry_run(), {}, " apply"}, on, act);
+    grpc::Status status = act();
     if (!status.ok() || request.dry_run()) return status;
+    call.note(status);
     for (const auto& [name, each] : audited)
-        (void)gate_.perform(
-            {context, false, {}, each.after == "none" ? " remove" : " put"}, name,
-            [] { return grpc::Status::OK; }, each);
+        call.note_part(each.after == "none" ? "acl remove" : "acl put", name, each);
     return status;
 }
 

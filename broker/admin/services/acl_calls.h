@@ -3,7 +3,7 @@
 // Thread: gRPC's. Owner: the AdminServer. Errors: as in admin.proto.
 #pragma once
 
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {
@@ -25,14 +25,11 @@ namespace quorate::broker {
 
 class AclCalls {
   public:
-    AclCalls(const AdminTarget& target, const AdminGate& gate, const Log& log)
-        : target_(target), gate_(gate), log_(log) {}
+    AclCalls(const AdminTarget& target, const Log& log) : target_(target), log_(log) {}
 
-    [[nodiscard]] grpc::Status list(const grpc::ServerContext& context,
-                                    const v1::AclListRequest& /*request*/,
+    [[nodiscard]] grpc::Status list(const v1::AclListRequest& /*request*/,
                                     v1::AclListReply& reply) const;
-    [[nodiscard]] grpc::Status get(const grpc::ServerContext& context,
-                                   const v1::AclGetRequest& request, v1::AclGetReply& reply) const;
+    [[nodiscard]] grpc::Status get(const v1::AclGetRequest& request, v1::AclGetReply& reply) const;
     [[nodiscard]] grpc::Status put(const grpc::ServerContext& context,
                                    const v1::AclPutRequest& request, v1::AclReply& reply) const;
     [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
@@ -40,8 +37,7 @@ class AclCalls {
                                       v1::AclReply& reply) const;
     [[nodiscard]] grpc::Status apply(const grpc::ServerContext& context,
                                      const v1::AclApplyRequest& request, v1::AclReply& reply) const;
-    [[nodiscard]] grpc::Status test(const grpc::ServerContext& context,
-                                    const v1::AclTestRequest& request,
+    [[nodiscard]] grpc::Status test(const v1::AclTestRequest& request,
                                     v1::AclTestReply& reply) const;
 
   private:
@@ -63,7 +59,6 @@ class AclCalls {
                                       v1::AclReply& reply) const;
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     const Log log_;
 };
 

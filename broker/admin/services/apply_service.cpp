@@ -24,12 +24,10 @@ bool is_owner_name(std::string_view name) {
 
 class ApplyService final : public v1::Apply::Service {
   public:
-    ApplyService(const AdminTarget& target, const AdminGate& gate, const Log& log)
-        : target_(target), gate_(gate), log_(log) {}
+    ApplyService(const AdminTarget& target, const Log& log) : target_(target), log_(log) {}
 
-    grpc::Status ApplyBegin(grpc::ServerContext* context, const v1::ApplyBeginRequest* request,
+    grpc::Status ApplyBegin(grpc::ServerContext*, const v1::ApplyBeginRequest* request,
                             v1::ApplyReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         v1::Stage& stage = *reply->mutable_stage();
         *stage.mutable_options() = *request;
         if (grpc::Status refused = check_options(stage); !refused.ok()) return refused;
@@ -47,7 +45,6 @@ class ApplyService final : public v1::Apply::Service {
 
     grpc::Status ApplyStage(grpc::ServerContext* context, const v1::ApplyStageRequest* request,
                             v1::ApplyReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
         *reply->mutable_stage() = request->stage();
         StageBuilder builder(target_, *reply);
@@ -67,22 +64,18 @@ class ApplyService final : public v1::Apply::Service {
     grpc::Status ApplySwitch(grpc::ServerContext* context, const v1::ApplySwitchRequest* request,
                              v1::ApplyReply* reply) override {
         const v1::ApplyBeginRequest& options = request->stage().options();
-        AdminChange audited;
-        const auto act = [&] {
-            if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
-            const auto before = cluster::QueueTable::read(*target_.definitions.users());
-            std::vector pruned(before->all().begin(), before->all().end());
-            grpc::Status switched =
-                SwitchCall({target_, gate_, log_, *context}, *request, *reply).run(audited);
-            if (!switched.ok() || options.dry_run()) return switched;
-            std::erase_if(
-                pruned, [records = target_.definitions.users()](const cluster::QueueRecord& each) {
-                    return stored_queue(*records, each.name).has_value();
-                });
-            return finish_queue_removal(target_, *context, pruned, request->delete_data());
-        };
-        return gate_.perform({*context, options.dry_run(), {}, options.force() ? " --force" : ""},
-                             options.owner(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
+        const auto before = cluster::QueueTable::read(*target_.definitions.users());
+        std::vector pruned(before->all().begin(), before->all().end());
+        grpc::Status switched =
+            SwitchCall({target_, log_, *context}, *request, *reply).run(audited);
+        if (!switched.ok() || options.dry_run()) return switched;
+        std::erase_if(pruned,
+                      [records = target_.definitions.users()](const cluster::QueueRecord& each) {
+                          return stored_queue(*records, each.name).has_value();
+                      });
+        return finish_queue_removal(target_, *context, pruned, request->delete_data());
     }
 
   private:
@@ -154,15 +147,13 @@ class ApplyService final : public v1::Apply::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     const Log log_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_apply_service(const AdminTarget& target, const AdminGate& gate,
-                                                  const Log& log) {
-    return std::make_unique<ApplyService>(target, gate, log);
+AdminService make_apply_service(const AdminTarget& target, const Log& log) {
+    return make_admin_service<v1::Apply, ApplyService>(target, log);
 }
 
 }  // namespace quorate::broker

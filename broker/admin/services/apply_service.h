@@ -4,16 +4,12 @@
 // between calls: the stage is in `meta`, and the caller has its description.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 
 // The first two outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_apply_service(const AdminTarget& target,
-                                                                const AdminGate& gate,
-                                                                const Log& log);
+[[nodiscard]] AdminService make_apply_service(const AdminTarget& target, const Log& log);
 
 }  // namespace quorate::broker

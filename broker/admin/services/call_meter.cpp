@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include <grpcpp/server_builder.h>
 #include <grpcpp/support/server_interceptor.h>
 
 #include "broker/admin/method_table.h"
@@ -41,18 +40,7 @@ std::string_view code_of(const grpc::Status& status) {
 
 class CallMeter::Call final : public hooks::Interceptor {
   public:
-    Call(CallMeter& meter, const grpc::ServerContextBase* context, const AdminMethod& method)
-        : meter_(meter), context_(context), method_(method) {
-        const std::lock_guard lock(meter_.mutex_);
-        meter_.under_way_[context_] = &method_;
-    }
-    // The context owns it, so no other call has this address yet.
-    ~Call() override {
-        const std::lock_guard lock(meter_.mutex_);
-        meter_.under_way_.erase(context_);
-    }
-    Call(const Call&) = delete;
-    Call& operator=(const Call&) = delete;
+    Call(CallMeter& meter, const AdminMethod& method) : meter_(meter), method_(method) {}
 
     void Intercept(hooks::InterceptorBatchMethods* batch) override {
         if (batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::PRE_SEND_STATUS)) {
@@ -68,7 +56,6 @@ class CallMeter::Call final : public hooks::Interceptor {
 
   private:
     CallMeter& meter_;
-    const grpc::ServerContextBase* const context_;
     const AdminMethod& method_;
     const Clock::time_point began_ = Clock::now();
 };
@@ -82,25 +69,15 @@ class CallMeter::Factory final : public hooks::ServerInterceptorFactoryInterface
         const std::string_view path = info->method() != nullptr ? info->method() : "";
         const AdminMethod* const method = find_admin_method(path.substr(path.rfind('.') + 1));
         if (method == nullptr) return nullptr;
-        return std::make_unique<Call>(meter_, info->server_context(), *method).release();
+        return std::make_unique<Call>(meter_, *method).release();
     }
 
   private:
     CallMeter& meter_;
 };
 
-void CallMeter::watch(grpc::ServerBuilder& builder) {
-    std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> all;
-    all.push_back(std::make_unique<Factory>(*this));
-    builder.experimental().SetInterceptorCreators(std::move(all));
-}
-
-const AdminMethod& CallMeter::method_of(const grpc::ServerContextBase& call) const {
-    static constexpr AdminMethod kUnlisted{"", AdminRole::Admin, "call",
-                                           AdminMethod::Exposure::ApiOnly};
-    const std::lock_guard lock(mutex_);
-    const auto found = under_way_.find(&call);
-    return found == under_way_.end() ? kUnlisted : *found->second;
+std::unique_ptr<hooks::ServerInterceptorFactoryInterface> CallMeter::interceptors() {
+    return std::make_unique<Factory>(*this);
 }
 
 std::string CallMeter::page() const {

@@ -1,4 +1,4 @@
-// Knows the method of each admin call that is under way, and counts and times the calls.
+// Counts and times the admin calls.
 //
 // Thread: any. Owner: the node; it outlives the server. Errors: none.
 #pragma once
@@ -6,12 +6,15 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 
 namespace grpc {
 class ServerBuilder;
-class ServerContextBase;
+namespace experimental {
+class ServerInterceptorFactoryInterface;
+}
 }  // namespace grpc
 
 namespace quorate {
@@ -27,9 +30,8 @@ class CallMeter {
     // Nobody else writes to `metrics`. Null: calls are not timed.
     explicit CallMeter(MetricsShard* metrics = nullptr) : metrics_(metrics) {}
 
-    void watch(grpc::ServerBuilder& builder);
-    // A method without a row needs the role admin.
-    [[nodiscard]] const AdminMethod& method_of(const grpc::ServerContextBase& call) const;
+    [[nodiscard]] std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>
+    interceptors();
     // Its part of /metrics.
     [[nodiscard]] std::string page() const;
 
@@ -39,7 +41,6 @@ class CallMeter {
 
     mutable std::mutex mutex_;  // guards the rest
     MetricsShard* const metrics_;
-    std::map<const grpc::ServerContextBase*, const AdminMethod*> under_way_;
     std::map<const AdminMethod*, std::array<uint64_t, 4>> counts_;  // by outcome
 };
 

@@ -87,21 +87,18 @@ grpc::Status check_client_id(const std::string& client_id) {
 
 class ClientService final : public v1::Clients::Service {
   public:
-    ClientService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate) {}
+    explicit ClientService(const AdminTarget& target) : target_(target) {}
 
-    grpc::Status ClientSearch(grpc::ServerContext* context, const v1::ClientSearchRequest* request,
+    grpc::Status ClientSearch(grpc::ServerContext*, const v1::ClientSearchRequest* request,
                               v1::ClientSearchReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const Status searched = search_clients(target_.nodes, *summary, *request, *reply);
-        return searched.ok() ? grpc::Status::OK : status_of(searched.error());
+        return status_of(searched);
     }
 
-    grpc::Status ClientHistory(grpc::ServerContext* context, const v1::ClientShowRequest* request,
+    grpc::Status ClientHistory(grpc::ServerContext*, const v1::ClientShowRequest* request,
                                v1::ClientHistoryReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
@@ -114,10 +111,8 @@ class ClientService final : public v1::Clients::Service {
         return grpc::Status::OK;
     }
 
-    grpc::Status DeliveryExplain(grpc::ServerContext* context,
-                                 const v1::DeliveryExplainRequest* request,
+    grpc::Status DeliveryExplain(grpc::ServerContext*, const v1::DeliveryExplainRequest* request,
                                  v1::DeliveryExplainReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
         if (!mqtt::valid_topic_name(request->topic()))
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic name without wildcards"};
@@ -138,14 +133,12 @@ class ClientService final : public v1::Clients::Service {
 
   private:
     const AdminTarget& target_;
-    const AdminGate& gate_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_client_service(const AdminTarget& target,
-                                                   const AdminGate& gate) {
-    return std::make_unique<ClientService>(target, gate);
+AdminService make_client_service(const AdminTarget& target) {
+    return make_admin_service<v1::Clients, ClientService>(target);
 }
 
 }  // namespace quorate::broker

@@ -4,19 +4,12 @@
 // the nodes and shards that it lacks.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
-
-namespace grpc {
-class Service;
-}
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_client_service(const AdminTarget& target,
-                                                                 const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_client_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

@@ -49,12 +49,11 @@ v1::ConnectorChangeReply::Entry& add_change(v1::ConnectorChangeReply& reply,
 
 class ConnectorService final : public v1::Connectors::Service {
   public:
-    ConnectorService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate), nodes_(target.nodes), browses_(target) {}
+    explicit ConnectorService(const AdminTarget& target)
+        : target_(target), nodes_(target.nodes), browses_(target) {}
 
     grpc::Status ConnectorList(grpc::ServerContext* context, const v1::ConnectorListRequest*,
                                v1::ConnectorListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const std::vector<ConnectorEntry> entries = store().all();
         if (entries.empty()) return grpc::Status::OK;
         const Reports reports = gather_for(*context, "");
@@ -71,14 +70,13 @@ class ConnectorService final : public v1::Connectors::Service {
     }
     grpc::Status ConnectorShow(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                v1::ConnectorShowReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const std::optional<ConnectorEntry> entry = store().find(request->name());
         if (!entry) return not_found("connector", request->name());
         const Reports reports = gather_for(*context, entry->name);
         describe_connector(*entry, reports.status, reports.complete, *reply);
         reply->mutable_connector()->set_owner(
             target_.definitions.owner_of(cluster::RecordKind::Connector, entry->name));
-        const bool admin = gate_.caller(*context).role == AdminRole::Admin;
+        const bool admin = AdminCall::of(*context).caller().role == AdminRole::Admin;
         reply->set_definition(admin ? entry->text : entry->redacted_text);
         *reply->mutable_missing() = reports.status.missing();
         return grpc::Status::OK;
@@ -86,87 +84,60 @@ class ConnectorService final : public v1::Connectors::Service {
 
     grpc::Status ConnectorPut(grpc::ServerContext* context, const v1::ConnectorPutRequest* request,
                               v1::ConnectorChangeReply* reply) override {
-        Audited audited;
-        return gate_.perform(
-            {*context, request->dry_run()}, audited.on,
-            [&] { return put(*context, *request, *reply, audited); }, audited.change);
+        const Audited audited{AdminCall::of(*context)};
+        return put(*context, *request, *reply, audited);
     }
     // A definition names files of a node and where to send them, so this needs the role of put.
     grpc::Status ConnectorTest(grpc::ServerContext* context,
                                const v1::ConnectorTestRequest* request,
                                v1::ConnectorTestReply* reply) override {
-        Audited audited{request->name()};
-        return gate_.perform(
-            {*context}, audited.on,
-            [&] {
-                return tests_.run(*context,
-                                  [&] { return test(*context, *request, *reply, audited); });
-            },
-            audited.change);
+        const Audited audited{AdminCall::of(*context)};
+        return tests_.run(*context, [&] { return test(*context, *request, *reply, audited); });
     }
     grpc::Status ConnectorBrowse(grpc::ServerContext* context,
                                  const v1::ConnectorBrowseRequest* request,
                                  v1::ConnectorBrowseReply* reply) override {
-        Audited audited{request->name()};
-        const auto act = [&] {
-            const Result<ConnectorEntry> entry = chosen_connector(
-                store(),
-                {request->name(), request->text(), request->file(), GatewayPoints::Optional});
-            if (!entry.ok()) return connector_refusal(entry.error());
-            audited.note({*entry});
-            return browses_.browse(*context, *entry, *request, *reply);
-        };
-        return gate_.perform({*context}, audited.on, act, audited.change);
+        const Audited audited{AdminCall::of(*context)};
+        const Result<ConnectorEntry> entry = chosen_connector(
+            store(), {request->name(), request->text(), request->file(), GatewayPoints::Optional});
+        if (!entry.ok()) return connector_refusal(entry.error());
+        audited.note({*entry});
+        return browses_.browse(*context, *entry, *request, *reply);
     }
     // The audit log gets the definition, and nothing of the message.
     grpc::Status ConnectorTry(grpc::ServerContext* context, const v1::ConnectorTryRequest* request,
                               v1::ConnectorTryReply* reply) override {
-        Audited audited{request->name()};
-        const auto act = [&] {
-            ConnectorEntry tried;
-            const Status status = try_connector(store(), *request, *reply, tried);
-            if (!tried.name.empty()) audited.note({tried});
-            return status.ok() ? grpc::Status::OK : connector_refusal(status.error());
-        };
-        return gate_.perform({*context}, audited.on, act, audited.change);
+        const Audited audited{AdminCall::of(*context)};
+        ConnectorEntry tried;
+        const Status status = try_connector(store(), *request, *reply, tried);
+        if (!tried.name.empty()) audited.note({tried});
+        return status.ok() ? grpc::Status::OK : connector_refusal(status.error());
     }
     grpc::Status ConnectorPause(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                 v1::ConnectorChangeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] { return set_paused(*context, *request, true, *reply, change); }, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return set_paused(*context, *request, true, *reply, change);
     }
     grpc::Status ConnectorResume(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                  v1::ConnectorChangeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] { return set_paused(*context, *request, false, *reply, change); }, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return set_paused(*context, *request, false, *reply, change);
     }
     grpc::Status ConnectorRemove(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                  v1::ConnectorChangeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] { return remove(*context, *request, *reply, change); }, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return remove(*context, *request, *reply, change);
     }
 
     grpc::Status ConnectorSkip(grpc::ServerContext* context,
                                const v1::ConnectorSkipRequest* request,
                                v1::ConnectorSkipReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] {
-                return skip_head({target_, *context}, *request, *reply, change);
-            },
-            change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return skip_head({target_, *context}, *request, *reply, change);
     }
     grpc::Status DeadLetterList(grpc::ServerContext* context,
                                 const v1::DeadLetterListRequest* request,
                                 v1::DeadLetterListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         grpc::Status status = list_dead_letters({target_, *context}, *request, *reply);
         if (sees_payloads(*context)) return status;
         for (v1::DeadLetter& each : *reply->mutable_dead_letters())
@@ -176,31 +147,19 @@ class ConnectorService final : public v1::Connectors::Service {
     grpc::Status DeadLetterShow(grpc::ServerContext* context,
                                 const v1::DeadLetterShowRequest* request,
                                 v1::DeadLetterShowReply* reply) override {
-        return gate_.perform({*context}, request->name(), [&] {
-            return show_dead_letter({target_, *context}, *request, *reply);
-        });
+        return show_dead_letter({target_, *context}, *request, *reply);
     }
     grpc::Status DeadLetterRedrive(grpc::ServerContext* context,
                                    const v1::DeadLetterChangeRequest* request,
                                    v1::DeadLetterChangeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] {
-                return redrive_dead_letters({target_, *context}, *request, *reply, change);
-            },
-            change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return redrive_dead_letters({target_, *context}, *request, *reply, change);
     }
     grpc::Status DeadLetterPurge(grpc::ServerContext* context,
                                  const v1::DeadLetterChangeRequest* request,
                                  v1::DeadLetterChangeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] {
-                return purge_dead_letters({target_, *context}, *request, *reply, change);
-            },
-            change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return purge_dead_letters({target_, *context}, *request, *reply, change);
     }
 
   private:
@@ -208,22 +167,21 @@ class ConnectorService final : public v1::Connectors::Service {
     using Awaited = ConnectorWait::Awaited;
     // Known only when the definitions have been read.
     struct Audited {
-        std::string on{};
-        AdminChange change{};
+        AdminCall& call;
 
-        void note(const std::vector<ConnectorEntry>& entries) {
-            on.clear();
+        void note(const std::vector<ConnectorEntry>& entries) const {
+            call.on.clear();
             for (const ConnectorEntry& entry : entries) {
-                on += (on.empty() ? "" : ",") + entry.name;
-                add_audited_text(change.after, entry);
+                call.on += (call.on.empty() ? "" : ",") + entry.name;
+                add_audited_text(call.change.after, entry);
             }
         }
     };
 
     [[nodiscard]] ConnectorTarget& store() const { return target_.definitions.connectors(); }
 
-    [[nodiscard]] bool sees_payloads(const grpc::ServerContext& context) const {
-        return includes(gate_.caller(context).role, AdminRole::Inspect);
+    [[nodiscard]] static bool sees_payloads(const grpc::ServerContext& context) {
+        return includes(AdminCall::of(context).caller().role, AdminRole::Inspect);
     }
 
     [[nodiscard]] Reports gather_for(const grpc::ServerContext& context,
@@ -236,7 +194,7 @@ class ConnectorService final : public v1::Connectors::Service {
     }
 
     grpc::Status put(const grpc::ServerContext& context, const v1::ConnectorPutRequest& request,
-                     v1::ConnectorChangeReply& reply, Audited& audited) const {
+                     v1::ConnectorChangeReply& reply, const Audited& audited) const {
         const ChangeWait wait(context);
         const std::string file =
             request.more_files().empty() ? source_name(request.file()) : "all files";
@@ -247,9 +205,9 @@ class ConnectorService final : public v1::Connectors::Service {
         audited.note(*entries);
         for (const ConnectorEntry& entry : *entries) {
             if (const auto before = store().find(entry.name))
-                add_audited_text(audited.change.before, *before);
+                add_audited_text(audited.call.change.before, *before);
         }
-        if (audited.change.before.empty()) audited.change.before = "none";
+        if (audited.call.change.before.empty()) audited.call.change.before = "none";
         const Result<ConnectorsPut> result = store().put(*text, file, request.dry_run());
         if (!result.ok()) return connector_refusal(result.error());
         reply.set_dry_run(request.dry_run());
@@ -382,7 +340,7 @@ class ConnectorService final : public v1::Connectors::Service {
     }
 
     grpc::Status test(const grpc::ServerContext& context, const v1::ConnectorTestRequest& request,
-                      v1::ConnectorTestReply& reply, Audited& audited) const {
+                      v1::ConnectorTestReply& reply, const Audited& audited) const {
         const auto entries = to_test(request);
         if (!entries.ok()) return connector_refusal(entries.error());
         if (entries->empty()) return not_found("connector", request.name());
@@ -415,7 +373,6 @@ class ConnectorService final : public v1::Connectors::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     const NodeAsker nodes_;
     const ConnectorWait waits_{target_};
     BrowseCalls browses_;
@@ -424,9 +381,8 @@ class ConnectorService final : public v1::Connectors::Service {
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_connector_service(const AdminTarget& target,
-                                                      const AdminGate& gate) {
-    return std::make_unique<ConnectorService>(target, gate);
+AdminService make_connector_service(const AdminTarget& target) {
+    return make_admin_service<v1::Connectors, ConnectorService>(target);
 }
 
 }  // namespace quorate::broker

@@ -3,7 +3,7 @@
 // Thread: gRPC's, which wait for the shards. Errors: gRPC's. Bounded: by ChangeWait.
 #pragma once
 
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {

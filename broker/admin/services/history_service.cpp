@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/call_description.h"
 #include "broker/admin/connector_views.h"
 #include "broker/admin/histories/audited_reads.h"
 #include "broker/admin/histories/history_source.h"
@@ -21,28 +22,12 @@
 namespace quorate::broker {
 namespace {
 
-// For the audit log.
-std::string range_text(const std::string& name, const v1::HistoryRange& range) {
-    std::string out = name;
-    const auto add = [&out](const char* key, const std::string& value) {
-        if (!value.empty()) out += fmt::format(" {}={}", key, value);
-    };
-    add("since", range.since());
-    add("until", range.until());
-    add("after", range.after());
-    add("through", range.through());
-    add("topic", range.topic());
-    return out;
-}
-
 class HistoryService final : public v1::Histories::Service {
   public:
-    HistoryService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate) {}
+    explicit HistoryService(const AdminTarget& target) : target_(target) {}
 
-    grpc::Status HistoryList(grpc::ServerContext* context, const v1::HistoryListRequest*,
+    grpc::Status HistoryList(grpc::ServerContext*, const v1::HistoryListRequest*,
                              v1::HistoryListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         std::vector<ConnectorEntry> entries = target_.definitions.connectors().all();
         std::erase_if(entries,
                       [](const auto& each) { return !each.history || each.version.removing; });
@@ -61,44 +46,30 @@ class HistoryService final : public v1::Histories::Service {
 
     grpc::Status HistoryRead(grpc::ServerContext* context, const v1::HistoryReadRequest* request,
                              v1::HistoryReadReply* reply) override {
-        const AdminRole role = request->no_payloads() ? AdminRole::Read : AdminRole::Inspect;
-        const auto audited = [&](const grpc::Status& status) {
-            return gate_.perform({*context, false, role},
-                                 range_text(request->name(), request->range()),
-                                 [&status] { return status; });
-        };
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const AdminTokens::Holder caller = gate_.caller(*context);
-        if (!includes(caller.role, role)) return audited(cancelled());  // it denies the request
-        const grpc::Status status = read(*request, *reply);
-        if (request->no_payloads()) return status;
-        return status.ok() && !needs_audit(caller.name, *request, *reply) ? status
-                                                                          : audited(status);
+        AdminCall& call = AdminCall::of(*context);
+        grpc::Status status = read(*request, *reply);
+        if (call.noted && status.ok())
+            call.noted = needs_audit(call.caller().who, *request, *reply);
+        return status;
     }
 
     grpc::Status HistoryReplay(grpc::ServerContext* context,
                                const v1::HistoryReplayRequest* request,
                                v1::HistoryReplayReply* reply) override {
-        AdminChange change;
-        const auto act = [&] {
-            grpc::Status status = replay_step({target_, *context, waits_}, *request, *reply);
-            change.after = fmt::format(
-                "{} {} queued for {} {}", reply->replayed(),
-                request->dead_letters() ? "dead letters" : "messages",
-                request->has_to_client() ? "client" : "connector",
-                request->has_to_client() ? request->to_client() : request->to_connector());
-            return status;
-        };
-        return gate_.perform({*context, request->dry_run()},
-                             range_text(request->name(), request->range()), act, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        grpc::Status status = replay_step({target_, *context, waits_}, *request, *reply);
+        change.after =
+            fmt::format("{} {} queued for {} {}", reply->replayed(),
+                        request->dead_letters() ? "dead letters" : "messages",
+                        request->has_to_client() ? "client" : "connector",
+                        request->has_to_client() ? request->to_client() : request->to_connector());
+        return status;
     }
 
     grpc::Status HistoryPurge(grpc::ServerContext* context, const v1::HistoryPurgeRequest* request,
                               v1::HistoryPurgeReply* reply) override {
-        AdminChange change;
-        return gate_.perform(
-            {*context, request->dry_run()}, request->name(),
-            [&] { return purge(*context, *request, *reply, change); }, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        return purge(*context, *request, *reply, change);
     }
 
   private:
@@ -206,16 +177,14 @@ class HistoryService final : public v1::Histories::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     WaitSlots waits_;
     AuditedReads audited_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_history_service(const AdminTarget& target,
-                                                    const AdminGate& gate) {
-    return std::make_unique<HistoryService>(target, gate);
+AdminService make_history_service(const AdminTarget& target) {
+    return make_admin_service<v1::Histories, HistoryService>(target);
 }
 
 }  // namespace quorate::broker

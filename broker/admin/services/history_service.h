@@ -4,15 +4,12 @@
 // call reads one page, or for about a second; see WaitSlots for those that wait.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_history_service(const AdminTarget& target,
-                                                                  const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_history_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

@@ -17,21 +17,15 @@ namespace {
 
 class MessageService final : public v1::Messages::Service {
   public:
-    MessageService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate) {}
+    explicit MessageService(const AdminTarget& target) : target_(target) {}
 
     grpc::Status TopicPublish(grpc::ServerContext* context, const v1::TopicPublishRequest* request,
                               v1::TopicPublishReply* reply) override {
-        AdminChange change;
-        change.after = fmt::format("{} bytes, QoS {}, {}", request->payload().size(),
-                                   request->qos(), request->retain() ? "retained" : "not retained");
-        const auto act = [&] { return publish(*context, *request, *reply); };
-        return gate_.perform({*context}, request->topic(), act, change);
+        return publish(*context, *request, *reply);
     }
 
-    grpc::Status TopicSearch(grpc::ServerContext* context, const v1::TopicSearchRequest* request,
+    grpc::Status TopicSearch(grpc::ServerContext*, const v1::TopicSearchRequest* request,
                              v1::TopicSearchReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         if (const auto pattern = TopicSearchPattern::parse(request->text()); !pattern.ok())
             return status_of(pattern.error());
         const Result<std::string> after = topic_of_cursor(request->after());
@@ -87,15 +81,13 @@ class MessageService final : public v1::Messages::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     std::atomic<int> publishes_{0};
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_message_service(const AdminTarget& target,
-                                                    const AdminGate& gate) {
-    return std::make_unique<MessageService>(target, gate);
+AdminService make_message_service(const AdminTarget& target) {
+    return make_admin_service<v1::Messages, MessageService>(target);
 }
 
 }  // namespace quorate::broker

@@ -4,19 +4,12 @@
 // Errors: gRPC's; a search names the shards that it lacks. Bounded: three test messages at a time.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
-
-namespace grpc {
-class Service;
-}
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_message_service(const AdminTarget& target,
-                                                                  const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_message_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

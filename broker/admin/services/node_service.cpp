@@ -112,12 +112,10 @@ std::string told(const v1::Ban& ban) {
 
 class NodeService final : public v1::Nodes::Service {
   public:
-    NodeService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate), nodes_(target.nodes) {}
+    explicit NodeService(const AdminTarget& target) : target_(target), nodes_(target.nodes) {}
 
-    grpc::Status ClusterHealth(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status ClusterHealth(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                v1::HealthReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         v1::NodeShowReply nodes;
@@ -129,9 +127,8 @@ class NodeService final : public v1::Nodes::Service {
         reply->set_healthy(reply->problems().empty());
         return grpc::Status::OK;
     }
-    grpc::Status ClusterTopology(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status ClusterTopology(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                  v1::TopologyReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : chosen(*summary, ""))
@@ -140,9 +137,8 @@ class NodeService final : public v1::Nodes::Service {
             fill(each, summary->stale, *reply->add_groups());
         return grpc::Status::OK;
     }
-    grpc::Status NodeShow(grpc::ServerContext* context, const v1::NodeRequest* request,
+    grpc::Status NodeShow(grpc::ServerContext*, const v1::NodeRequest* request,
                           v1::NodeShowReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request->node());
@@ -159,14 +155,12 @@ class NodeService final : public v1::Nodes::Service {
         }
         return grpc::Status::OK;
     }
-    grpc::Status ListenerList(grpc::ServerContext* context, const v1::NodeRequest* request,
+    grpc::Status ListenerList(grpc::ServerContext*, const v1::NodeRequest* request,
                               v1::ListenerListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(*request, &v1::OwnQuestion::set_listeners, *reply);
     }
-    grpc::Status CertificateList(grpc::ServerContext* context, const v1::NodeRequest* request,
+    grpc::Status CertificateList(grpc::ServerContext*, const v1::NodeRequest* request,
                                  v1::CertificateListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(*request, &v1::OwnQuestion::set_certificates, *reply);
     }
     grpc::Status CertificateReload(grpc::ServerContext* context, const v1::NodeRequest* request,
@@ -178,16 +172,14 @@ class NodeService final : public v1::Nodes::Service {
         return reload(*context, *request, *reply, &v1::OwnQuestion::set_reload_config);
     }
 
-    grpc::Status ReplicaList(grpc::ServerContext* context, const v1::GroupRequest* request,
+    grpc::Status ReplicaList(grpc::ServerContext*, const v1::GroupRequest* request,
                              v1::ReplicaListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         return replicas(*summary, request->group(), *reply);
     }
-    grpc::Status StateHash(grpc::ServerContext* context, const v1::GroupRequest* request,
+    grpc::Status StateHash(grpc::ServerContext*, const v1::GroupRequest* request,
                            v1::StateHashReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         std::map<std::string, HashSamples> samples;
@@ -223,13 +215,10 @@ class NodeService final : public v1::Nodes::Service {
     }
     grpc::Status LeaderTransfer(grpc::ServerContext* context, const v1::TransferRequest* request,
                                 v1::TransferReply* reply) override {
-        AdminChange change;
-        const auto act = [&] {
-            grpc::Status status = transfer(*context, *request, *reply);
-            change = {fmt::format("node {}", reply->from()), fmt::format("node {}", reply->to())};
-            return status;
-        };
-        return gate_.perform({*context, request->dry_run()}, request->group(), act, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        grpc::Status status = transfer(*context, *request, *reply);
+        change = {fmt::format("node {}", reply->from()), fmt::format("node {}", reply->to())};
+        return status;
     }
 
     grpc::Status ClientBan(grpc::ServerContext* context, const v1::BanRequest* request,
@@ -248,9 +237,8 @@ class NodeService final : public v1::Nodes::Service {
                            v1::Ban* reply) override {
         return unban(*context, banned_by(*request, true), *request, *reply);
     }
-    grpc::Status BanList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status BanList(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                          v1::BanListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         for (const auto& [banned, until] : bans_among(*target_.definitions.users())) {
             if (until > SystemClock().wall())
                 *(banned.user ? reply->add_user_bans() : reply->add_bans()) = ban_of(banned, until);
@@ -277,17 +265,14 @@ class NodeService final : public v1::Nodes::Service {
 
     grpc::Status reload(const grpc::ServerContext& context, const v1::NodeRequest& request,
                         v1::ReloadReply& reply, About about) const {
-        AdminChange change;
-        const auto act = [&] {
-            grpc::Status status = ask(request, about, reply);
-            const auto complete =
-                std::count_if(reply.nodes().begin(), reply.nodes().end(),
-                              [](const v1::Reloaded& each) { return each.complete(); });
-            change.after = fmt::format("complete on {} of {} nodes", complete,
-                                       reply.nodes_size() + reply.missing_size());
-            return status;
-        };
-        return gate_.perform({context}, request.node(), act, change);
+        AdminChange& change = AdminCall::of(context).change;
+        grpc::Status status = ask(request, about, reply);
+        const auto complete =
+            std::count_if(reply.nodes().begin(), reply.nodes().end(),
+                          [](const v1::Reloaded& each) { return each.complete(); });
+        change.after = fmt::format("complete on {} of {} nodes", complete,
+                                   reply.nodes_size() + reply.missing_size());
+        return status;
     }
 
     grpc::Status replicas(const ClusterSummary& summary, const std::string& name,
@@ -358,24 +343,20 @@ class NodeService final : public v1::Nodes::Service {
 
     grpc::Status unban(const grpc::ServerContext& context, const Banned& id,
                        const v1::BanRequest& request, v1::Ban& reply) const {
-        AdminChange change;
-        const auto act = [&] {
-            const ClusterBans bans = bans_among(*target_.definitions.users());
-            const auto found = bans.find(id);
-            if (found == bans.end())
-                return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
-            reply = ban_of(id, found->second);
-            change = {told(reply), "none"};
-            return request.dry_run() ? grpc::Status::OK : change_ban(id, std::nullopt);
-        };
-        return gate_.perform({context, request.dry_run()}, id.name, act, change);
+        AdminChange& change = AdminCall::of(context).change;
+        const ClusterBans bans = bans_among(*target_.definitions.users());
+        const auto found = bans.find(id);
+        if (found == bans.end())
+            return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
+        reply = ban_of(id, found->second);
+        change = {told(reply), "none"};
+        return request.dry_run() ? grpc::Status::OK : change_ban(id, std::nullopt);
     }
 
     grpc::Status ban(const grpc::ServerContext& context, const Banned& id,
                      const v1::BanRequest& request, v1::Ban& reply) const {
-        AdminChange change;
-        const auto act = [&] { return add_ban(id, request, reply, change); };
-        return gate_.perform({context, request.dry_run()}, id.name, act, change);
+        AdminChange& change = AdminCall::of(context).change;
+        return add_ban(id, request, reply, change);
     }
 
     grpc::Status add_ban(const Banned& id, const v1::BanRequest& request, v1::Ban& reply,
@@ -414,14 +395,13 @@ class NodeService final : public v1::Nodes::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     const NodeAsker nodes_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_node_service(const AdminTarget& target, const AdminGate& gate) {
-    return std::make_unique<NodeService>(target, gate);
+AdminService make_node_service(const AdminTarget& target) {
+    return make_admin_service<v1::Nodes, NodeService>(target);
 }
 
 }  // namespace quorate::broker

@@ -4,19 +4,12 @@
 // the nodes that it lacks. Bounded: a transfer waits half a minute at most; 2,000 bans.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
-
-namespace grpc {
-class Service;
-}
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_node_service(const AdminTarget& target,
-                                                               const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_node_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

@@ -204,33 +204,28 @@ class SampleSource {
 
 class OverviewService final : public v1::Overview::Service {
   public:
-    OverviewService(const AdminTarget& target, const AdminGate& gate)
-        : gate_(gate), overview_(target), history_(target) {}
+    explicit OverviewService(const AdminTarget& target) : overview_(target), history_(target) {}
 
-    grpc::Status ClusterOverview(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status ClusterOverview(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                  v1::OverviewReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const Status read = overview_.read(*reply);
-        return read.ok() ? grpc::Status::OK : status_of(read.error());
+        return status_of(read);
     }
-    grpc::Status ClusterHistory(grpc::ServerContext* context, const v1::HistoryRequest* request,
+    grpc::Status ClusterHistory(grpc::ServerContext*, const v1::HistoryRequest* request,
                                 v1::HistoryReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const Status read = history_.read(request->after_ms(), *reply);
-        return read.ok() ? grpc::Status::OK : status_of(read.error());
+        return status_of(read);
     }
 
   private:
-    const AdminGate& gate_;
     OverviewSource overview_;
     SampleSource history_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_overview_service(const AdminTarget& target,
-                                                     const AdminGate& gate) {
-    return std::make_unique<OverviewService>(target, gate);
+AdminService make_overview_service(const AdminTarget& target) {
+    return make_admin_service<v1::Overview, OverviewService>(target);
 }
 
 }  // namespace quorate::broker

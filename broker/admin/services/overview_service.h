@@ -5,19 +5,12 @@
 // Bounded: all callers together ask the nodes at most once a second per method.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
-
-namespace grpc {
-class Service;
-}
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_overview_service(const AdminTarget& target,
-                                                                   const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_overview_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

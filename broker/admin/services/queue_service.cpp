@@ -40,11 +40,10 @@ class QueueService final : public v1::Queues::Service {
     using Put = v1::DeclaredQueuePutRequest;
     using Reply = v1::DeclaredQueueReply;
 
-    QueueService(const AdminTarget& target, const AdminGate& gate) : target_(target), gate_(gate) {}
+    explicit QueueService(const AdminTarget& target) : target_(target) {}
 
-    grpc::Status DeclaredQueueList(Context* context, const v1::DeclaredQueueListRequest* request,
+    grpc::Status DeclaredQueueList(Context*, const v1::DeclaredQueueListRequest* request,
                                    v1::DeclaredQueueListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto table = cluster::QueueTable::read(*target_.definitions.users());
         if (table->all().empty()) return grpc::Status::OK;
         const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
@@ -56,8 +55,7 @@ class QueueService final : public v1::Queues::Service {
         *reply->mutable_missing() = survey.missing();
         return grpc::Status::OK;
     }
-    grpc::Status DeclaredQueueShow(Context* context, const Named* request, Reply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+    grpc::Status DeclaredQueueShow(Context*, const Named* request, Reply* reply) override {
         return with_queue(*request, *reply,
                           [](const auto&, const auto&) { return grpc::Status::OK; });
     }
@@ -69,7 +67,7 @@ class QueueService final : public v1::Queues::Service {
     }
     grpc::Status DeclaredQueueDelete(Context* context, const Named* request,
                                      Reply* reply) override {
-        AdminChange audited;
+        AdminChange& audited = AdminCall::of(*context).change;
         const auto remove = [&](const QueueRecord& record, const QueueSurvey& survey) {
             if (grpc::Status held = survey.check_empty(record);
                 !held.ok() && !request->delete_data())
@@ -84,22 +82,17 @@ class QueueService final : public v1::Queues::Service {
             if (!written.ok()) return written;
             return finish_queue_removal(target_, *context, {&record, 1}, request->delete_data());
         };
-        const auto act = [&] {
-            const bool defined =
-                stored_queue(*target_.definitions.users(), name_of(*request)).has_value();
-            if (defined || !request->delete_data()) return with_queue(*request, *reply, remove);
-            // A restore, or a deletion that was cut off, can leave messages without a definition.
-            const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
-            const auto left = survey.undefined(name_of(*request));
-            if (!left) return not_found("queue", request->name());
-            survey.describe(*left, *reply->mutable_queue());
-            audited = {fmt::format("no definition; {} queued", reply->queue().queued()), "none"};
-            return request->dry_run() ? grpc::Status::OK
-                                      : finish_queue_removal(target_, *context, {&*left, 1}, true);
-        };
-        return gate_.perform(
-            {*context, request->dry_run(), {}, request->delete_data() ? " --delete-data" : ""},
-            name_of(*request), act, audited);
+        const bool defined =
+            stored_queue(*target_.definitions.users(), name_of(*request)).has_value();
+        if (defined || !request->delete_data()) return with_queue(*request, *reply, remove);
+        // A restore, or a deletion that was cut off, can leave messages without a definition.
+        const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
+        const auto left = survey.undefined(name_of(*request));
+        if (!left) return not_found("queue", request->name());
+        survey.describe(*left, *reply->mutable_queue());
+        audited = {fmt::format("no definition; {} queued", reply->queue().queued()), "none"};
+        return request->dry_run() ? grpc::Status::OK
+                                  : finish_queue_removal(target_, *context, {&*left, 1}, true);
     }
     grpc::Status DeclaredQueueRedrive(Context* context, const Named* request,
                                       Reply* reply) override {
@@ -110,33 +103,26 @@ class QueueService final : public v1::Queues::Service {
         return take_dead_letters(*context, *request, *reply, false);
     }
 
-    grpc::Status DelayedList(Context* context, const v1::WaitingRequest* request,
+    grpc::Status DelayedList(Context*, const v1::WaitingRequest* request,
                              v1::WaitingReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return walk(&v1::WaitingQuestion::mutable_delayed, *request, *reply);
     }
-    grpc::Status CommandList(Context* context, const v1::WaitingRequest* request,
+    grpc::Status CommandList(Context*, const v1::WaitingRequest* request,
                              v1::WaitingReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return walk(&v1::WaitingQuestion::mutable_commands, *request, *reply);
     }
     grpc::Status DelayedCancel(Context* context, const v1::WaitingRequest* request,
                                v1::WaitingReply* reply) override {
-        AdminChange audited;
+        AdminChange& audited = AdminCall::of(*context).change;
         const bool one = !request->id().empty();
-        const auto act = [&]() -> grpc::Status {
-            if (one == !request->topic().empty() || (one && !request->tenant().empty()))
-                return {grpc::StatusCode::INVALID_ARGUMENT,
-                        "expected either the ID of a delayed message, or a topic filter"};
-            const grpc::Status status =
-                walk(&v1::WaitingQuestion::mutable_cancel, *request, *reply);
-            audited.after = fmt::format("{} cancelled", reply->cancelled());
-            return status.ok() && one && reply->cancelled() == 0
-                       ? not_found("delayed message", request->id())
-                       : status;
-        };
-        return gate_.perform({*context, request->dry_run()}, one ? request->id() : request->topic(),
-                             act, audited);
+        if (one == !request->topic().empty() || (one && !request->tenant().empty()))
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "expected either the ID of a delayed message, or a topic filter"};
+        const grpc::Status status = walk(&v1::WaitingQuestion::mutable_cancel, *request, *reply);
+        audited.after = fmt::format("{} cancelled", reply->cancelled());
+        return status.ok() && one && reply->cancelled() == 0
+                   ? not_found("delayed message", request->id())
+                   : status;
     }
 
   private:
@@ -166,53 +152,49 @@ class QueueService final : public v1::Queues::Service {
     }
 
     grpc::Status put(const Context& context, const Put& request, Reply& reply, bool creates) const {
-        AdminChange audited;
-        const auto act = [&]() -> grpc::Status {
-            const auto records = target_.definitions.users();
-            const auto stored = stored_queue(*records, name_of(request));
-            if (!creates && !stored) return not_found("queue", request.name());
-            if (creates && stored)
-                return queue_conflict(
-                    fmt::format("queue {} exists; `quoratectl queue set` changes its settings",
-                                request.name()));
-            if (creates && cluster::QueueTable::read(*records)->all().size() >= kDeclaredQueuesMax)
-                return queue_conflict("the cluster has its limit of 2,000 declared queues");
-            const auto tenant = stored_tenant(*records, request.tenant());
-            const Result<QueueRecord> wanted =
-                wanted_queue(target_, request, tenant ? &*tenant : nullptr, stored);
-            if (!wanted.ok()) return status_of(wanted.error());
-            if (stored && stored->filter != wanted->filter)
-                return queue_conflict("the filter of a queue cannot change; create another queue");
-            if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
-                const auto tenants = TenantTable::read(*records);
-                if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
-                    return status_of(reach.error());
-                if (std::string text = reach_warning(*wanted, tenants.get()); !text.empty())
-                    reply.add_warnings(std::move(text));
-            }
-            const QueueSurvey survey(target_, {&*wanted, 1}, QueueSurvey::Shards::Homes);
-            if (!stored || !stored->emqx) {
-                if (grpc::Status taken = survey.check_aliases(*wanted); !taken.ok()) return taken;
-            }
-            if (const uint32_t lossy = survey.group(wanted->group()).qos0_members(); lossy > 0)
-                reply.add_warnings(
-                    fmt::format("the group has {} members with QoS 0, which get no more messages "
-                                "until they subscribe with QoS 1 or 2",
-                                lossy));
-            if (const uint32_t count = wanted->settings.limits.messages_max;
-                stored && stored->settings.limits.messages_max != count &&
-                !request.settings().has_max_messages())
-                reply.add_warnings(fmt::format(
-                    "max_messages rises from its default to {}, so that max_bytes is the limit",
-                    count));
-            survey.describe(*wanted, *reply.mutable_queue());
-            audited = {audited_queue(stored), audited_queue(*wanted)};
-            if (request.dry_run()) return grpc::Status::OK;
-            const grpc::Status written = write(stored, *wanted);
-            reply.set_created(creates);
-            return written.ok() ? await_shards(context, *wanted, *reply.mutable_queue()) : written;
-        };
-        return gate_.perform({context, request.dry_run()}, name_of(request), act, audited);
+        AdminChange& audited = AdminCall::of(context).change;
+        const auto records = target_.definitions.users();
+        const auto stored = stored_queue(*records, name_of(request));
+        if (!creates && !stored) return not_found("queue", request.name());
+        if (creates && stored)
+            return queue_conflict(fmt::format(
+                "queue {} exists; `quoratectl queue set` changes its settings", request.name()));
+        if (creates && cluster::QueueTable::read(*records)->all().size() >= kDeclaredQueuesMax)
+            return queue_conflict("the cluster has its limit of 2,000 declared queues");
+        const auto tenant = stored_tenant(*records, request.tenant());
+        const Result<QueueRecord> wanted =
+            wanted_queue(target_, request, tenant ? &*tenant : nullptr, stored);
+        if (!wanted.ok()) return status_of(wanted.error());
+        if (stored && stored->filter != wanted->filter)
+            return queue_conflict("the filter of a queue cannot change; create another queue");
+        if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
+            const auto tenants = TenantTable::read(*records);
+            if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
+                return status_of(reach.error());
+            if (std::string text = reach_warning(*wanted, tenants.get()); !text.empty())
+                reply.add_warnings(std::move(text));
+        }
+        const QueueSurvey survey(target_, {&*wanted, 1}, QueueSurvey::Shards::Homes);
+        if (!stored || !stored->emqx) {
+            if (grpc::Status taken = survey.check_aliases(*wanted); !taken.ok()) return taken;
+        }
+        if (const uint32_t lossy = survey.group(wanted->group()).qos0_members(); lossy > 0)
+            reply.add_warnings(
+                fmt::format("the group has {} members with QoS 0, which get no more messages "
+                            "until they subscribe with QoS 1 or 2",
+                            lossy));
+        if (const uint32_t count = wanted->settings.limits.messages_max;
+            stored && stored->settings.limits.messages_max != count &&
+            !request.settings().has_max_messages())
+            reply.add_warnings(fmt::format(
+                "max_messages rises from its default to {}, so that max_bytes is the limit",
+                count));
+        survey.describe(*wanted, *reply.mutable_queue());
+        audited = {audited_queue(stored), audited_queue(*wanted)};
+        if (request.dry_run()) return grpc::Status::OK;
+        const grpc::Status written = write(stored, *wanted);
+        reply.set_created(creates);
+        return written.ok() ? await_shards(context, *wanted, *reply.mutable_queue()) : written;
     }
 
     // Unless somebody has changed it since it was read. `meta` itself refuses a second creation
@@ -230,7 +212,7 @@ class QueueService final : public v1::Queues::Service {
 
     grpc::Status take_dead_letters(const Context& context, const Named& request, Reply& reply,
                                    bool redrives) const {
-        AdminChange audited;
+        AdminChange& audited = AdminCall::of(context).change;
         const auto take = [&](const QueueRecord& record,
                               const QueueSurvey& survey) -> grpc::Status {
             const std::string dead = cluster::dead_letter_group(record.group());
@@ -257,9 +239,7 @@ class QueueService final : public v1::Queues::Service {
                             "only some dead letters were taken; repeat the command"};
             }
         };
-        return gate_.perform(
-            {context, request.dry_run()}, name_of(request),
-            [&] { return with_queue(request, reply, take); }, audited);
+        return with_queue(request, reply, take);
     }
 
     // Makes the filter one of stored topics, and says where the walk begins.
@@ -322,14 +302,12 @@ class QueueService final : public v1::Queues::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_queue_service(const AdminTarget& target,
-                                                  const AdminGate& gate) {
-    return std::make_unique<QueueService>(target, gate);
+AdminService make_queue_service(const AdminTarget& target) {
+    return make_admin_service<v1::Queues, QueueService>(target);
 }
 
 }  // namespace quorate::broker

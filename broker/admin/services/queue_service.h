@@ -1,15 +1,12 @@
 // The service `Queues` of the admin API: declared queues, delayed messages and commands.
 //
-// Thread: gRPC's. Owner: the AdminServer; `target` and `gate` outlive it.
+// Thread: gRPC's. Owner: the AdminServer; `target` outlives it.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 
 namespace quorate::broker {
 
-[[nodiscard]] std::unique_ptr<grpc::Service> make_queue_service(const AdminTarget& target,
-                                                                const AdminGate& gate);
+[[nodiscard]] AdminService make_queue_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

@@ -76,17 +76,15 @@ void drop_repeated(google::protobuf::RepeatedPtrField<v1::MissingPart>& missing,
 
 class ShardService final : public v1::Shards::Service {
   public:
-    ShardService(const AdminTarget& target, const AdminGate& gate, TailLimit& tails)
-        : target_(target), gate_(gate), tails_(tails) {}
+    ShardService(const AdminTarget& target, TailLimit& tails) : target_(target), tails_(tails) {}
 
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
         return tell(*context, *request, *writer,
                     {shards(), &Question::mutable_sessions, &v1::SessionListReply::sessions_size});
     }
-    grpc::Status SessionShow(grpc::ServerContext* context, const v1::NameRequest* request,
+    grpc::Status SessionShow(grpc::ServerContext*, const v1::NameRequest* request,
                              v1::Session* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         v1::NodeQuestion question = of(client_shard(request->name()));
         question.mutable_shard()->set_session(request->name());
         return look(question, *reply);
@@ -99,33 +97,26 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status SessionDeleteAway(grpc::ServerContext* context,
                                    const v1::RemoveAwayRequest* request,
                                    v1::RemoveReply* reply) override {
-        AdminChange change;
-        const auto act = [&]() -> grpc::Status {
-            if (request->away_seconds() == 0 && !request->by_owner())
-                return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds must be at least 1"};
-            // Callers that delete in bulk skip a session on NOT_FOUND, and stop on other errors.
-            grpc::Status status =
-                spare_connector(request->client_id(), grpc::StatusCode::NOT_FOUND);
-            if (!status.ok()) return status;
-            v1::NodeQuestion question = of(client_shard(request->client_id()));
-            v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
-            asked = *request;
-            asked.set_dry_run(true);  // as in remove()
-            Leaders leaders(target_);
-            status = read(leaders.ask(question, true), *reply);
-            if (!status.ok() || request->dry_run()) return status;
-            asked.set_dry_run(false);
-            if (context->IsCancelled()) return cancelled();
-            return read_removal(leaders.ask(question, false), *reply, change);
-        };
-        const std::string away = fmt::format(" {}s", request->away_seconds());
-        return gate_.perform({*context, request->dry_run(), {}, away}, request->client_id(), act,
-                             change);
+        AdminChange& change = AdminCall::of(*context).change;
+        if (request->away_seconds() == 0 && !request->by_owner())
+            return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds must be at least 1"};
+        // Callers that delete in bulk skip a session on NOT_FOUND, and stop on other errors.
+        grpc::Status status = spare_connector(request->client_id(), grpc::StatusCode::NOT_FOUND);
+        if (!status.ok()) return status;
+        v1::NodeQuestion question = of(client_shard(request->client_id()));
+        v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
+        asked = *request;
+        asked.set_dry_run(true);  // as in remove()
+        Leaders leaders(target_);
+        status = read(leaders.ask(question, true), *reply);
+        if (!status.ok() || request->dry_run()) return status;
+        asked.set_dry_run(false);
+        if (context->IsCancelled()) return cancelled();
+        return read_removal(leaders.ask(question, false), *reply, change);
     }
 
     grpc::Status SharedQueueList(grpc::ServerContext* context, const v1::ListRequest* request,
                                  grpc::ServerWriter<v1::SharedQueueListReply>* writer) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         Leaders leaders(target_);
         SpreadQueues spread(ask_for_parts(leaders));
         const auto add_parts = [&](v1::SharedQueueListReply& page) {
@@ -137,37 +128,28 @@ class ShardService final : public v1::Shards::Service {
     }
     grpc::Status QueueShow(grpc::ServerContext* context, const v1::ListRequest* request,
                            grpc::ServerWriter<v1::QueueShowReply>* writer) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         Leaders leaders(target_);
         const Status listed = browser(*context, leaders).list(*request, [&](const auto& page) {
             return writer->Write(page);
         });
-        return listed.ok() ? grpc::Status::OK : status_of(listed.error());
+        return status_of(listed);
     }
     grpc::Status QueuePeek(grpc::ServerContext* context, const v1::PeekRequest* request,
                            v1::PeekReply* reply) override {
-        const auto peek = [&]() -> grpc::Status {
-            Leaders leaders(target_);
-            const Status found = browser(*context, leaders).peek(*request, *reply);
-            return found.ok() ? grpc::Status::OK : status_of(found.error());
-        };
-        const std::string& on = request->group().empty() ? request->client_id() : request->group();
-        return gate_.perform({*context}, on, peek);
+        Leaders leaders(target_);
+        const Status found = browser(*context, leaders).peek(*request, *reply);
+        return status_of(found);
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
                             v1::RemoveReply* reply) override {
         if (!request->shared())
             return remove(*context, *request, *reply,
                           {client_shard(request->name()), &Question::mutable_purge_queue});
-        AdminChange change;
-        const auto purge = [&] {
-            const grpc::Status status = purge_group(target_, *context, *request, *reply);
-            change = {fmt::format("{} messages", reply->removed() + reply->kept()),
-                      fmt::format("{} messages", reply->kept())};
-            return status;
-        };
-        return gate_.perform({*context, request->dry_run(), {}, " --shared"}, request->name(),
-                             purge, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        const grpc::Status status = purge_group(target_, *context, *request, *reply);
+        change = {fmt::format("{} messages", reply->removed() + reply->kept()),
+                  fmt::format("{} messages", reply->kept())};
+        return status;
     }
 
     grpc::Status SubscriptionList(grpc::ServerContext* context, const v1::ListRequest* request,
@@ -187,11 +169,11 @@ class ShardService final : public v1::Shards::Service {
         return tell(*context, asked, *writer,
                     {shards(), &Question::mutable_retained, &v1::RetainedListReply::retained_size});
     }
-    grpc::Status RetainedGet(grpc::ServerContext* context, const v1::NameRequest* request,
+    grpc::Status RetainedGet(grpc::ServerContext*, const v1::NameRequest* request,
                              v1::RetainedGetReply* reply) override {
         v1::NodeQuestion question = of(topic_shard(request->name()));
         question.mutable_shard()->set_retained_topic(request->name());
-        return gate_.perform({*context}, request->name(), [&] { return look(question, *reply); });
+        return look(question, *reply);
     }
     grpc::Status RetainedDelete(grpc::ServerContext* context, const v1::RemoveRequest* request,
                                 v1::RemoveReply* reply) override {
@@ -201,62 +183,49 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status RetainedDeleteMatching(grpc::ServerContext* context,
                                         const v1::RemoveMatchingRequest* request,
                                         v1::RemoveMatchingReply* reply) override {
-        AdminChange change;
-        const auto act = [&]() -> grpc::Status {
-            const auto until = std::chrono::steady_clock::now() + kSweepFor;
-            Leaders leaders(target_);
-            const RetainedSweep sweep{target_.layout.shards,
-                                      [&](const v1::NodeQuestion& question, bool harmless) {
-                                          return leaders.ask(question, harmless);
-                                      },
-                                      [&] {
-                                          return !context->IsCancelled() &&
-                                                 std::chrono::steady_clock::now() < until;
-                                      }};
-            const Status swept = sweep_retained(sweep, *request, *reply);
-            if (!swept.ok()) return status_of(swept.error());
-            if (!request->dry_run()) change.after = sweep_outcome(*reply);
-            return grpc::Status::OK;
-        };
-        return gate_.perform({*context, request->dry_run()}, request->filter(), act, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        const auto until = std::chrono::steady_clock::now() + kSweepFor;
+        Leaders leaders(target_);
+        const RetainedSweep sweep{
+            target_.layout.shards,
+            [&](const v1::NodeQuestion& question, bool harmless) {
+                return leaders.ask(question, harmless);
+            },
+            [&] { return !context->IsCancelled() && std::chrono::steady_clock::now() < until; }};
+        const Status swept = sweep_retained(sweep, *request, *reply);
+        if (!swept.ok()) return status_of(swept.error());
+        if (!request->dry_run()) change.after = sweep_outcome(*reply);
+        return grpc::Status::OK;
     }
 
-    grpc::Status TopicTree(grpc::ServerContext* context, const v1::TopicTreeRequest* request,
+    grpc::Status TopicTree(grpc::ServerContext*, const v1::TopicTreeRequest* request,
                            v1::TopicTreeReply* reply) override {
-        const auto list = [&]() -> grpc::Status {
-            if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
-            // A cursor is ":" and a name, since the name may be empty.
-            std::optional<std::string> after;
-            if (request->after().starts_with(':')) after = decode_hex(request->after().substr(1));
-            if (!after && !request->after().empty()) {
-                return {grpc::StatusCode::INVALID_ARGUMENT,
-                        "invalid --after: expected the `next` value of an earlier reply"};
-            }
-            if (const auto last = list_topic_level(target_, *request, after, *reply))
-                reply->set_next(":" + encode_hex(*last));
-            return grpc::Status::OK;
-        };
-        if (request->payloads())
-            return gate_.perform({*context, false, AdminRole::Inspect}, request->prefix(), list);
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        return list();
+        if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
+        // A cursor is ":" and a name, since the name may be empty.
+        std::optional<std::string> after;
+        if (request->after().starts_with(':')) after = decode_hex(request->after().substr(1));
+        if (!after && !request->after().empty()) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "invalid --after: expected the `next` value of an earlier reply"};
+        }
+        if (const auto last = list_topic_level(target_, *request, after, *reply))
+            reply->set_next(":" + encode_hex(*last));
+        return grpc::Status::OK;
     }
     grpc::Status TopicWatch(grpc::ServerContext* context, const v1::TopicWatchRequest* request,
                             grpc::ServerWriter<v1::TopicWatchReply>* writer) override {
-        std::optional<TailLimit::Slot> slot;
-        const auto begin = [&]() -> grpc::Status {
-            if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
-            if (slot.emplace(tails_, gate_.from_console(*context)).granted())
-                return grpc::Status::OK;
+        AdminCall& call = AdminCall::of(*context);
+        if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
+        const TailLimit::Slot slot(tails_, call.from_console());
+        if (!slot.granted()) {
             return {grpc::StatusCode::RESOURCE_EXHAUSTED,
                     "too many traces and watches are running through this node; use another node"};
-        };
+        }
+        grpc::Status status;
         // Audited before it shows a payload: it may run for days, or end with the node.
-        grpc::Status status = gate_.perform({*context}, request->prefix(), begin);
-        if (!status.ok()) return status;
+        call.note(status);
         const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
-            // Its token may be revoked, or expire.
-            status = gate_.may_look(*context);
+            status = call.admit();
             if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
                 status = cancelled();
             return status.ok();
@@ -291,7 +260,7 @@ class ShardService final : public v1::Shards::Service {
     }
     static grpc::Status read(const Result<std::string>& answer, google::protobuf::Message& reply) {
         const Status parsed = read_answer(answer, reply);
-        return parsed.ok() ? grpc::Status::OK : status_of(parsed.error());
+        return status_of(parsed);
     }
     [[nodiscard]] QueueBrowser browser(const grpc::ServerContext& context, Leaders& leaders) const {
         return {target_.layout,
@@ -347,33 +316,29 @@ class ShardService final : public v1::Shards::Service {
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::RemoveRequest& request,
                         v1::RemoveReply& reply, const Removal& what) const {
-        AdminChange change;
-        const auto act = [&]() -> grpc::Status {
-            v1::NodeQuestion question = of(what.shard);
-            v1::RemoveRequest& asked = *(question.mutable_shard()->*what.about)();
-            asked.set_name(request.name());
-            // A dry run first: it can be repeated until a leader is found that answers.
-            asked.set_dry_run(true);
-            Leaders leaders(target_);
-            grpc::Status status;
-            if (question.shard().has_end_session())
-                status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
-            if (question.shard().has_purge_queue())
-                status = spare_history(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
-            if (status.ok()) status = read(leaders.ask(question, true), reply);
-            if (!status.ok() || request.dry_run()) return status;
-            if (context.IsCancelled()) return cancelled();
-            asked.set_dry_run(false);
-            return read_removal(leaders.ask(question, false), reply, change);
-        };
-        return gate_.perform({context, request.dry_run()}, request.name(), act, change);
+        AdminChange& change = AdminCall::of(context).change;
+        v1::NodeQuestion question = of(what.shard);
+        v1::RemoveRequest& asked = *(question.mutable_shard()->*what.about)();
+        asked.set_name(request.name());
+        // A dry run first: it can be repeated until a leader is found that answers.
+        asked.set_dry_run(true);
+        Leaders leaders(target_);
+        grpc::Status status;
+        if (question.shard().has_end_session())
+            status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
+        if (question.shard().has_purge_queue())
+            status = spare_history(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
+        if (status.ok()) status = read(leaders.ask(question, true), reply);
+        if (!status.ok() || request.dry_run()) return status;
+        if (context.IsCancelled()) return cancelled();
+        asked.set_dry_run(false);
+        return read_removal(leaders.ask(question, false), reply, change);
     }
 
     // A place is "PART:" and what that part has said as its own.
     template <typename Reply>
     grpc::Status tell(const grpc::ServerContext& context, v1::ListRequest request,
                       grpc::ServerWriter<Reply>& writer, const List<Reply>& list) const {
-        if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
         const Status known = request.tenant().empty()
                                  ? Status()
                                  : use_stored_names(*target_.definitions.users(), request);
@@ -443,15 +408,13 @@ class ShardService final : public v1::Shards::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     TailLimit& tails_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target, const AdminGate& gate,
-                                                  TailLimit& tails) {
-    return std::make_unique<ShardService>(target, gate, tails);
+AdminService make_shard_service(const AdminTarget& target, TailLimit& tails) {
+    return make_admin_service<v1::Shards, ShardService>(target, tails);
 }
 
 }  // namespace quorate::broker

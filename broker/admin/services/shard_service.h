@@ -6,21 +6,13 @@
 // are missing.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 #include "broker/admin/services/tail_limit.h"
-
-namespace grpc {
-class Service;
-}
 
 namespace quorate::broker {
 
 // All three outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target,
-                                                                const AdminGate& gate,
-                                                                TailLimit& tails);
+[[nodiscard]] AdminService make_shard_service(const AdminTarget& target, TailLimit& tails);
 
 }  // namespace quorate::broker

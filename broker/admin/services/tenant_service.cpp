@@ -51,12 +51,10 @@ void name_uncounted(const TenantReport& report, Reply& reply) {
 
 class TenantService final : public v1::Tenants::Service {
   public:
-    TenantService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate) {}
+    explicit TenantService(const AdminTarget& target) : target_(target) {}
 
-    grpc::Status TenantList(grpc::ServerContext* context, const v1::TenantListRequest* request,
+    grpc::Status TenantList(grpc::ServerContext*, const v1::TenantListRequest* request,
                             v1::TenantListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto tenants = TenantTable::read(*target_.definitions.users());
         if (tenants == nullptr) return grpc::Status::OK;
         const auto report = target_.data.tenant_report();
@@ -78,9 +76,8 @@ class TenantService final : public v1::Tenants::Service {
         return grpc::Status::OK;
     }
 
-    grpc::Status TenantShow(grpc::ServerContext* context, const v1::TenantShowRequest* request,
+    grpc::Status TenantShow(grpc::ServerContext*, const v1::TenantShowRequest* request,
                             v1::TenantReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto stored = request->removed()
                                 ? tombstone(request->name())
                                 : stored_tenant(*target_.definitions.users(), request->name());
@@ -97,42 +94,34 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status TenantCreate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
                               v1::TenantReply* reply) override {
-        AdminChange audited;
-        const auto act = [&] { return create(*context, *request, *reply, audited); };
-        return gate_.perform({*context, request->dry_run(), {}, request->reuse() ? " --reuse" : ""},
-                             request->name(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        return create(*context, *request, *reply, audited);
     }
 
     grpc::Status TenantUpdate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
                               v1::TenantReply* reply) override {
-        AdminChange audited;
-        const auto act = [&] { return update(*request, *reply, audited); };
-        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        return update(*request, *reply, audited);
     }
 
     grpc::Status TenantRemove(grpc::ServerContext* context, const v1::TenantRemoveRequest* request,
                               v1::TenantReply* reply) override {
-        AdminChange audited;
-        const auto act = [&] { return remove(*context, *request, *reply, audited); };
-        return gate_.perform(
-            {*context, request->dry_run(), {}, request->delete_data() ? " --delete-data" : ""},
-            request->name(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        return remove(*context, *request, *reply, audited);
     }
 
     grpc::Status TenantPurge(grpc::ServerContext* context,
                              const v1::TenantTombstoneRequest* request,
                              v1::TenantReply* reply) override {
-        AdminChange audited;
-        const auto act = [&] { return purge(*context, *request, *reply, audited); };
-        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        return purge(*context, *request, *reply, audited);
     }
 
     grpc::Status TenantForget(grpc::ServerContext* context,
                               const v1::TenantTombstoneRequest* request,
                               v1::TenantReply* /*reply*/) override {
-        AdminChange audited;
-        const auto act = [&] { return forget(*context, *request, audited); };
-        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+        AdminChange& audited = AdminCall::of(*context).change;
+        return forget(*context, *request, audited);
     }
 
   private:
@@ -320,14 +309,12 @@ class TenantService final : public v1::Tenants::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_tenant_service(const AdminTarget& target,
-                                                   const AdminGate& gate) {
-    return std::make_unique<TenantService>(target, gate);
+AdminService make_tenant_service(const AdminTarget& target) {
+    return make_admin_service<v1::Tenants, TenantService>(target);
 }
 
 }  // namespace quorate::broker

@@ -37,12 +37,10 @@ void describe(const IssuedToken& token, v1::Token& out) {
 
 class UpkeepService final : public v1::Upkeep::Service {
   public:
-    UpkeepService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate), nodes_(target.nodes) {}
+    explicit UpkeepService(const AdminTarget& target) : target_(target), nodes_(target.nodes) {}
 
-    grpc::Status RestartCheck(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status RestartCheck(grpc::ServerContext*, const v1::PickRequest* request,
                               v1::Node* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const NodeSummary* node = find_node(*summary, request->node());
@@ -54,25 +52,21 @@ class UpkeepService final : public v1::Upkeep::Service {
     }
 
     // Reading them is not noted: who follows a log would fill it.
-    grpc::Status LogTail(grpc::ServerContext* context, const v1::TailRequest* request,
+    grpc::Status LogTail(grpc::ServerContext*, const v1::TailRequest* request,
                          v1::TailReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_log, *request), *reply);
     }
-    grpc::Status AuditTail(grpc::ServerContext* context, const v1::TailRequest* request,
+    grpc::Status AuditTail(grpc::ServerContext*, const v1::TailRequest* request,
                            v1::TailReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_audit, *request), *reply);
     }
 
-    grpc::Status OptionList(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status OptionList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::OptionListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_options, *request), *reply);
     }
-    grpc::Status OptionExplain(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status OptionExplain(grpc::ServerContext*, const v1::PickRequest* request,
                                v1::OptionListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         grpc::Status status = ask(std::to_string(summary->self.value()),
@@ -85,146 +79,106 @@ class UpkeepService final : public v1::Upkeep::Service {
     }
     grpc::Status OptionSet(grpc::ServerContext* context, const v1::OptionSetRequest* request,
                            v1::OptionSetReply* reply) override {
-        AdminChange change;
-        const auto act = [&] {
-            grpc::Status status = set_options(*request, *reply);
-            for (const v1::OptionChange& each : reply->changes()) {
-                const std::string which = fmt::format(
-                    "{}node {} {}=", change.after.empty() ? "" : ", ", each.node(), each.option());
-                change.before += which + each.before();
-                change.after += which + each.after();
-            }
-            return status;
-        };
-        const bool log_level =
-            request->set_size() == 1 && request->set(0).starts_with("log.level=") &&
-            request->unset().empty() && !request->replace() && request->document().empty();
-        return gate_.perform(
-            {*context, request->dry_run(), log_level ? AdminRole::Operate : AdminRole::Admin},
-            request->node(), act, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        grpc::Status status = set_options(*request, *reply);
+        for (const v1::OptionChange& each : reply->changes()) {
+            const std::string which = fmt::format("{}node {} {}=", change.after.empty() ? "" : ", ",
+                                                  each.node(), each.option());
+            change.before += which + each.before();
+            change.after += which + each.after();
+        }
+        return status;
     }
 
-    grpc::Status ListenerSwitch(grpc::ServerContext* context, const v1::SwitchRequest* request,
+    grpc::Status ListenerSwitch(grpc::ServerContext*, const v1::SwitchRequest* request,
                                 v1::ListenerListReply* reply) override {
-        const auto act = [&] {
-            grpc::Status status =
-                ask(request->node(), of(&Question::mutable_listener, *request), *reply);
-            const bool none = status.ok() && reply->listeners().empty() && reply->missing().empty();
-            return none ? not_found("listener", request->listener()) : status;
-        };
-        const char* verb = request->enabled() ? " enable" : " disable";
-        const std::string on =
-            request->listener() + (request->node().empty() ? "" : " of " + request->node());
-        return gate_.perform({*context, request->dry_run(), {}, verb}, on, act);
+        grpc::Status status =
+            ask(request->node(), of(&Question::mutable_listener, *request), *reply);
+        const bool none = status.ok() && reply->listeners().empty() && reply->missing().empty();
+        return none ? not_found("listener", request->listener()) : status;
     }
-    grpc::Status Snapshot(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status Snapshot(grpc::ServerContext*, const v1::PickRequest* request,
                           v1::SnapshotReply* reply) override {
-        return gate_.perform({*context}, request->node(), [&] {
-            return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
-        });
+        return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
     }
-    grpc::Status RebalanceStart(grpc::ServerContext* context, const v1::RebalanceRequest* request,
+    grpc::Status RebalanceStart(grpc::ServerContext*, const v1::RebalanceRequest* request,
                                 v1::RebalanceReply* reply) override {
-        return gate_.perform({*context, request->dry_run()}, "", [&]() -> grpc::Status {
-            if (request->rate() > Rebalancer::kRateMax) {
-                return {
-                    grpc::StatusCode::INVALID_ARGUMENT,
+        if (request->rate() > Rebalancer::kRateMax) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
                     fmt::format("the rate is at most {} clients a second", Rebalancer::kRateMax)};
-            }
-            *reply = latest_rebalance(false);
-            if (reply->state() == "running") return grpc::Status::OK;
-            auto started =
-                target_.membership.rebalancer().start(request->rate(), request->dry_run());
-            if (!started.ok()) {
-                return {grpc::StatusCode::FAILED_PRECONDITION,
-                        "cannot rebalance: " + started.error().message};
-            }
-            *reply = std::move(started).value();
-            return grpc::Status::OK;
-        });
+        }
+        *reply = latest_rebalance(false);
+        if (reply->state() == "running") return grpc::Status::OK;
+        auto started = target_.membership.rebalancer().start(request->rate(), request->dry_run());
+        if (!started.ok()) {
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    "cannot rebalance: " + started.error().message};
+        }
+        *reply = std::move(started).value();
+        return grpc::Status::OK;
     }
-    grpc::Status RebalanceStatus(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status RebalanceStatus(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                  v1::RebalanceReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         *reply = latest_rebalance(false);
         return grpc::Status::OK;
     }
-    grpc::Status RebalanceStop(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status RebalanceStop(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                                v1::RebalanceReply* reply) override {
-        return gate_.perform({*context}, "", [&] {
-            *reply = latest_rebalance(true);
-            return grpc::Status::OK;
-        });
+        *reply = latest_rebalance(true);
+        return grpc::Status::OK;
     }
-    grpc::Status Scrub(grpc::ServerContext* context, const v1::ScrubRequest* request,
+    grpc::Status Scrub(grpc::ServerContext*, const v1::ScrubRequest* request,
                        v1::ScrubReply* reply) override {
-        const auto act = [&] {
-            return ask(request->node(), of(&Question::mutable_scrub, *request), *reply);
-        };
-        if (request->start()) return gate_.perform({*context}, request->node(), act);
-        const grpc::Status allowed = gate_.may_look(*context);
-        return allowed.ok() ? act() : allowed;
+        return ask(request->node(), of(&Question::mutable_scrub, *request), *reply);
     }
 
-    grpc::Status MetricList(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status MetricList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::MetricListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_metrics, *request), *reply);
     }
-    grpc::Status ThreadList(grpc::ServerContext* context, const v1::PickRequest* request,
+    grpc::Status ThreadList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::ThreadListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_threads, *request), *reply);
     }
 
-    grpc::Status TraceStart(grpc::ServerContext* context, const v1::RecordRequest* request,
+    grpc::Status TraceStart(grpc::ServerContext*, const v1::RecordRequest* request,
                             v1::TraceTailReply* reply) override {
-        return gate_.perform({*context}, request->ShortDebugString(), [&] {
-            return ask("", of(&Question::mutable_start_trace, *request), *reply);
-        });
+        return ask("", of(&Question::mutable_start_trace, *request), *reply);
     }
-    grpc::Status TraceStop(grpc::ServerContext* context, const v1::RecordRequest* request,
+    grpc::Status TraceStop(grpc::ServerContext*, const v1::RecordRequest* request,
                            v1::TraceTailReply* reply) override {
-        return gate_.perform({*context}, request->name(), [&] {
-            grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
-            join_recording(*reply);
-            return status;
-        });
+        grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
+        join_recording(*reply);
+        return status;
     }
 
-    grpc::Status TokenIssue(grpc::ServerContext* context, const v1::TokenRequest* request,
+    grpc::Status TokenIssue(grpc::ServerContext*, const v1::TokenRequest* request,
                             v1::Token* reply) override {
-        return gate_.perform({*context, request->dry_run()}, request->name(),
-                             [&] { return issue(*request, *reply); }, {"none", request->role()});
+        return issue(*request, *reply);
     }
     grpc::Status TokenRevoke(grpc::ServerContext* context, const v1::TokenRequest* request,
                              v1::Token* reply) override {
-        AdminChange change;
-        const auto act = [&] {
-            const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
-            const auto found = std::ranges::find(all, request->name(), &IssuedToken::name);
-            if (found == all.end()) return not_found("issued token", request->name());
-            describe(*found, *reply);
-            change = {found->role, "none"};
-            return request->dry_run() ? grpc::Status::OK : keep({found->name, "", ""});
-        };
-        return gate_.perform({*context, request->dry_run()}, request->name(), act, change);
+        AdminChange& change = AdminCall::of(*context).change;
+        const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
+        const auto found = std::ranges::find(all, request->name(), &IssuedToken::name);
+        if (found == all.end()) return not_found("issued token", request->name());
+        describe(*found, *reply);
+        change = {found->role, "none"};
+        return request->dry_run() ? grpc::Status::OK : keep({found->name, "", ""});
     }
-    grpc::Status TokenList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+    grpc::Status TokenList(grpc::ServerContext*, const v1::ClusterStatusRequest*,
                            v1::TokenListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         for (const IssuedToken& each : tokens_among(*target_.definitions.users()))
             describe(each, *reply->add_tokens());
         return grpc::Status::OK;
     }
     grpc::Status RoleShow(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                           v1::RoleReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
-        const AdminTokens::Holder caller = gate_.caller(*context);
+        const AdminLogin& caller = AdminCall::of(*context).caller();
         reply->set_role(std::string(to_string(caller.role)));
-        reply->set_who(caller.name);
+        reply->set_who(caller.who);
         reply->set_answered_by(summary->self.value());
         return grpc::Status::OK;
     }
@@ -302,15 +256,13 @@ class UpkeepService final : public v1::Upkeep::Service {
     }
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
     const NodeAsker nodes_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_upkeep_service(const AdminTarget& target,
-                                                   const AdminGate& gate) {
-    return std::make_unique<UpkeepService>(target, gate);
+AdminService make_upkeep_service(const AdminTarget& target) {
+    return make_admin_service<v1::Upkeep, UpkeepService>(target);
 }
 
 }  // namespace quorate::broker

@@ -5,15 +5,12 @@
 // the nodes that it lacks. Bounded: 256 tokens.
 #pragma once
 
-#include <memory>
-
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 
-// Both outlive it.
-[[nodiscard]] std::unique_ptr<grpc::Service> make_upkeep_service(const AdminTarget& target,
-                                                                 const AdminGate& gate);
+// `target` outlives it.
+[[nodiscard]] AdminService make_upkeep_service(const AdminTarget& target);
 
 }  // namespace quorate::broker

@@ -1,6 +1,7 @@
 #include "broker/admin/services/user_calls.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include <grpcpp/grpcpp.h>
@@ -10,6 +11,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/call_description.h"
 #include "broker/admin/rules_write.h"
 #include "proto/base/ascii.h"
 #include "proto/base/user_line.h"
@@ -18,8 +20,6 @@ namespace quorate::broker {
 namespace {
 
 constexpr int kUserBatchMax = 5000;
-// A larger batch is one entry of the audit log, with the first and the last name.
-constexpr std::size_t kAuditedSinglyMax = 100;
 
 // A user's text is "HASH" or "HASH:group,group".
 std::string without_hash(const std::string& text) {
@@ -98,9 +98,7 @@ bool page_has_room(const v1::UserListRequest& request, v1::UserListReply& reply)
 
 }  // namespace
 
-grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserListRequest& request,
-                             v1::UserListReply& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+grpc::Status UserCalls::list(const v1::UserListRequest& request, v1::UserListReply& reply) const {
     const auto users = target_.definitions.users();
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->user_count()));
@@ -115,10 +113,8 @@ grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserL
     return grpc::Status::OK;
 }
 
-grpc::Status UserCalls::list_removed(const grpc::ServerContext& context,
-                                     const v1::UserListRequest& request,
+grpc::Status UserCalls::list_removed(const v1::UserListRequest& request,
                                      v1::UserListReply& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
     const auto users = target_.definitions.users();
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->removed_count()));
@@ -142,68 +138,54 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
                                v1::UserForgetReply& reply) const {
     std::vector<std::string> names{request.name()};
     names.insert(names.end(), request.more().begin(), request.more().end());
-    AdminChange audited;
-    const auto act = [&]() -> grpc::Status {
-        if (std::cmp_greater(names.size(), kUserBatchMax))
-            return {grpc::StatusCode::INVALID_ARGUMENT,
-                    "expected at most 5,000 names in one request"};
-        const auto users = target_.definitions.users();
-        std::vector<std::string> keys;
-        for (const std::string& name : names) {
-            const std::string* const text =
-                users->find(keys.emplace_back(cluster::removed_key(name)));
-            if (text == nullptr || !target_.access.tombstone_in_force(name, *text))
-                return not_found("removed user", name);
-            describe_removed(name, *text, *reply.add_users());
-        }
-        std::vector<GroupChange> left;
-        for (const v1::User& user : reply.users())
-            left.push_back({user.name(), user.groups(), ""});
-        for (const std::string& each : target_.access.opened_by_groups(left))
-            reply.add_opens(each);
-        audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
-                   "none"};
-        if (request.dry_run()) return grpc::Status::OK;
-        std::vector<cluster::TextChange> changes;
-        changes.reserve(keys.size());
-        for (const std::string& key : keys)
-            changes.push_back({key, std::nullopt});
-        return change_status("removed user", names.front(),
-                             target_.definitions.change_records(std::move(changes)));
-    };
-    const std::string on = names.size() > kAuditedSinglyMax
-                               ? names.front() + " to " + names.back()
-                               : fmt::format("{}", fmt::join(names, " "));
-    return gate_.perform({context, request.dry_run()}, on, act, audited);
+    AdminChange& audited = AdminCall::of(context).change;
+    if (std::cmp_greater(names.size(), kUserBatchMax))
+        return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 names in one request"};
+    const auto users = target_.definitions.users();
+    std::vector<std::string> keys;
+    for (const std::string& name : names) {
+        const std::string* const text = users->find(keys.emplace_back(cluster::removed_key(name)));
+        if (text == nullptr || !target_.access.tombstone_in_force(name, *text))
+            return not_found("removed user", name);
+        describe_removed(name, *text, *reply.add_users());
+    }
+    std::vector<GroupChange> left;
+    for (const v1::User& user : reply.users())
+        left.push_back({user.name(), user.groups(), ""});
+    for (const std::string& each : target_.access.opened_by_groups(left))
+        reply.add_opens(each);
+    audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
+               "none"};
+    if (request.dry_run()) return grpc::Status::OK;
+    std::vector<cluster::TextChange> changes;
+    changes.reserve(keys.size());
+    for (const std::string& key : keys)
+        changes.push_back({key, std::nullopt});
+    return change_status("removed user", names.front(),
+                         target_.definitions.change_records(std::move(changes)));
 }
 
-grpc::Status UserCalls::show(const grpc::ServerContext& context, const v1::UserShowRequest& request,
-                             v1::User& reply) const {
-    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+grpc::Status UserCalls::show(const v1::UserShowRequest& request, v1::User& reply) const {
     const auto text = stored_entry(target_, request.name());
     if (!text) return not_found("user", request.name());
     describe_user(target_, request.name(), *text, reply);
     return grpc::Status::OK;
 }
 
-grpc::Status UserCalls::put(const grpc::ServerContext& context, const v1::UserPutRequest& request,
-                            AdminChange& audited) const {
+grpc::Status UserCalls::put(const v1::UserPutRequest& request, AdminChange& audited) const {
     if (!request.name().empty() || !request.password().empty() || !request.groups().empty() ||
         request.no_password())
-        return put_user_form(context, request, audited);
+        return put_user_form(request, audited);
     const std::string& line = request.line();
     const std::string name = line.substr(0, line.find(':'));
-    const auto put = [&]() -> grpc::Status {
-        if (name.size() == line.size()) {
-            return {grpc::StatusCode::INVALID_ARGUMENT,
-                    "expected a password file line of the form NAME:HASH"};
-        }
-        const std::string text = entry_in_tenant(line.substr(name.size() + 1), request.tenant());
-        const UserOrder order{name, text, request.dry_run(), 1, stored_entry(target_, name)};
-        audited = audited_change(order);
-        return change(order);
-    };
-    return gate_.perform({context, request.dry_run()}, name, put, audited);
+    if (name.size() == line.size()) {
+        return {grpc::StatusCode::INVALID_ARGUMENT,
+                "expected a password file line of the form NAME:HASH"};
+    }
+    const std::string text = entry_in_tenant(line.substr(name.size() + 1), request.tenant());
+    const UserOrder order{name, text, request.dry_run(), 1, stored_entry(target_, name)};
+    audited = audited_change(order);
+    return change(order);
 }
 
 void UserCalls::name_opened(const v1::UserPutRequest& request,
@@ -223,33 +205,27 @@ void UserCalls::name_opened(const v1::UserPutRequest& request,
 
 grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
                                      const v1::UserSetPasswordRequest& request) const {
-    // What follows a colon may be a hash or a password, and stays out of the logs.
+    // What follows a colon may be a hash or a password, and stays out of the answer.
     const std::string name = request.name().substr(0, request.name().find(':'));
-    AdminChange audited;
-    const auto set = [&]() -> grpc::Status {
-        if (!target_.definitions.has_cluster_users()) return users_disabled();
-        const std::string entry = stored_entry(target_, name).value_or("");
-        grpc::Status status =
-            change_status("user", name,
-                          target_.definitions.set_password({request.name(), request.password(),
-                                                            request.hash_as(), request.dry_run()}));
-        if (!status.ok()) return status;
-        audited = {without_hash(entry), without_hash(":" + std::string(groups_of_entry(entry))) +
-                                            ", with a new password"};
-        return status;
-    };
-    return gate_.perform({context, request.dry_run()}, name, set, audited);
+    AdminChange& audited = AdminCall::of(context).change;
+    if (!target_.definitions.has_cluster_users()) return users_disabled();
+    const std::string entry = stored_entry(target_, name).value_or("");
+    grpc::Status status =
+        change_status("user", name,
+                      target_.definitions.set_password({request.name(), request.password(),
+                                                        request.hash_as(), request.dry_run()}));
+    if (!status.ok()) return status;
+    audited = {without_hash(entry),
+               without_hash(":" + std::string(groups_of_entry(entry))) + ", with a new password"};
+    return status;
 }
 
 grpc::Status UserCalls::remove(const grpc::ServerContext& context,
                                const v1::UserRemoveRequest& request, v1::UserReply& reply) const {
-    AdminChange told;
-    const auto remove = [&] {
-        reply.set_no_tombstone(!target_.membership.has(cluster::Feature::ClosedRights));
-        told = {user_now(request.name()), "none"};
-        return change({request.name(), std::nullopt, request.dry_run()});
-    };
-    return gate_.perform({context, request.dry_run()}, request.name(), remove, told);
+    AdminChange& told = AdminCall::of(context).change;
+    reply.set_no_tombstone(!target_.membership.has(cluster::Feature::ClosedRights));
+    told = {user_now(request.name()), "none"};
+    return change({request.name(), std::nullopt, request.dry_run()});
 }
 
 grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
@@ -260,41 +236,32 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
                     request.dry_run(),
                     request.created_before(),
                     request.whole() && request.dry_run()};
-    const std::string line = request.lines().empty() ? "" : request.lines(0).text();
-    // Of a line without a colon nothing is logged: it may be a password.
-    std::string on = line.substr(0, line.find(':') == line.npos ? 0 : line.find(':'));
-    AdminChange audited;
-    const auto act = [&] {
-        const auto before = target_.definitions.users();
-        grpc::Status status = change_all(request, batch, on);
-        if (!status.ok() || batch.orders.empty()) return status;
-        for (const UserOrder& order : batch.orders)
-            describe_order(order, *reply.add_users());
-        for (const std::string& each : opened_by_users(target_, *before, batch.orders))
-            reply.add_opens(each);
-        audited = audited_change(batch.orders.front());
-        if (batch.orders.size() <= kAuditedSinglyMax) return status;
-        on += " to " + batch.orders.back().name;
-        std::set<std::string> groups;
-        std::size_t rotated = 0;
-        for (const v1::UserImportReply::Entry& each : reply.users()) {
-            if (each.groups() != each.groups_before()) groups.insert(each.groups());
-            if (each.change() == "updated" && each.new_password()) ++rotated;
-        }
-        audited = {"", fmt::format("{} users put, {} removed; new groups: {}", request.lines_size(),
-                                   request.remove_size(), fmt::join(groups, " "))};
-        if (rotated > 0) audited.after += fmt::format("; {} with a new password", rotated);
+    AdminCall& call = AdminCall::of(context);
+    const auto before = target_.definitions.users();
+    grpc::Status status = change_all(request, batch, call.on);
+    if (!status.ok() || batch.orders.empty()) return status;
+    for (const UserOrder& order : batch.orders)
+        describe_order(order, *reply.add_users());
+    for (const std::string& each : opened_by_users(target_, *before, batch.orders))
+        reply.add_opens(each);
+    if (batch.orders.size() <= kAuditedSinglyMax) {
+        call.change = audited_change(batch.orders.front());
+        call.note(status);
+        for (const UserOrder& order : batch.orders | std::views::drop(1))
+            call.note_part(order.text ? "user put" : "user remove", order.name,
+                           audited_change(order));
         return status;
-    };
-    const auto call = [&](bool puts) {
-        return AdminCall{context, request.dry_run(), {}, puts ? " put" : " remove"};
-    };
-    grpc::Status status = gate_.perform(call(!request.lines().empty()), on, act, audited);
-    if (!status.ok() || batch.orders.size() > kAuditedSinglyMax) return status;
-    for (std::size_t at = 1; at < batch.orders.size(); ++at)
-        (void)gate_.perform(
-            call(batch.orders[at].text.has_value()), batch.orders[at].name,
-            [] { return grpc::Status::OK; }, audited_change(batch.orders[at]));
+    }
+    call.on += " to " + batch.orders.back().name;
+    std::set<std::string> groups;
+    std::size_t rotated = 0;
+    for (const v1::UserImportReply::Entry& each : reply.users()) {
+        if (each.groups() != each.groups_before()) groups.insert(each.groups());
+        if (each.change() == "updated" && each.new_password()) ++rotated;
+    }
+    call.change = {"", fmt::format("{} users put, {} removed; new groups: {}", request.lines_size(),
+                                   request.remove_size(), fmt::join(groups, " "))};
+    if (rotated > 0) call.change.after += fmt::format("; {} with a new password", rotated);
     return status;
 }
 
@@ -326,33 +293,29 @@ grpc::Status UserCalls::change(const UserOrder& order) const {
     return change_status("user", order.name, target_.definitions.change_user(order));
 }
 
-grpc::Status UserCalls::put_user_form(const grpc::ServerContext& context,
-                                      const v1::UserPutRequest& request,
+grpc::Status UserCalls::put_user_form(const v1::UserPutRequest& request,
                                       AdminChange& audited) const {
-    // What follows a colon may be a hash or a password, and stays out of the logs.
+    // What follows a colon may be a hash or a password, and stays out of the answer.
     const std::string name = request.name().substr(0, request.name().find(':'));
-    const auto put = [&]() -> grpc::Status {
-        if (!request.line().empty()) {
-            return {grpc::StatusCode::INVALID_ARGUMENT,
-                    "expected either `line`, or `name` with `password` and `groups`"};
-        }
-        if (!target_.definitions.has_cluster_users()) return users_disabled();
-        const auto before = stored_entry(target_, name);
-        const std::string given = groups_in_tenant(request.groups(), request.tenant());
-        grpc::Status status =
-            change_status("user", name,
-                          target_.definitions.put_user({request.name(), request.password(), given,
-                                                        request.dry_run(), request.no_password()}));
-        if (!status.ok()) return status;
-        const bool without = request.no_password() ||
-                             (request.password().empty() && !has_password(before.value_or("")));
-        const std::string groups = keeping_client_ids(given, groups_of_entry(before.value_or("")));
-        audited = {before ? without_hash(*before) : "none",
-                   without_hash(fmt::format("{}:{}", without ? kNoPassword : "", groups))};
-        if (!request.password().empty()) audited.after += ", with a new password";
-        return status;
-    };
-    return gate_.perform({context, request.dry_run()}, name, put, audited);
+    if (!request.line().empty()) {
+        return {grpc::StatusCode::INVALID_ARGUMENT,
+                "expected either `line`, or `name` with `password` and `groups`"};
+    }
+    if (!target_.definitions.has_cluster_users()) return users_disabled();
+    const auto before = stored_entry(target_, name);
+    const std::string given = groups_in_tenant(request.groups(), request.tenant());
+    grpc::Status status =
+        change_status("user", name,
+                      target_.definitions.put_user({request.name(), request.password(), given,
+                                                    request.dry_run(), request.no_password()}));
+    if (!status.ok()) return status;
+    const bool without =
+        request.no_password() || (request.password().empty() && !has_password(before.value_or("")));
+    const std::string groups = keeping_client_ids(given, groups_of_entry(before.value_or("")));
+    audited = {before ? without_hash(*before) : "none",
+               without_hash(fmt::format("{}:{}", without ? kNoPassword : "", groups))};
+    if (!request.password().empty()) audited.after += ", with a new password";
+    return status;
 }
 
 }  // namespace quorate::broker

@@ -3,7 +3,7 @@
 // Thread: gRPC's. Owner: the AdminServer. Errors: as in admin.proto.
 #pragma once
 
-#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_call.h"
 #include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {
@@ -25,15 +25,12 @@ namespace quorate::broker {
 
 class UserCalls {
   public:
-    UserCalls(const AdminTarget& target, const AdminGate& gate) : target_(target), gate_(gate) {}
+    explicit UserCalls(const AdminTarget& target) : target_(target) {}
 
-    [[nodiscard]] grpc::Status list(const grpc::ServerContext& context,
-                                    const v1::UserListRequest& request,
+    [[nodiscard]] grpc::Status list(const v1::UserListRequest& request,
                                     v1::UserListReply& reply) const;
-    [[nodiscard]] grpc::Status show(const grpc::ServerContext& context,
-                                    const v1::UserShowRequest& request, v1::User& reply) const;
-    [[nodiscard]] grpc::Status put(const grpc::ServerContext& context,
-                                   const v1::UserPutRequest& request, AdminChange& audited) const;
+    [[nodiscard]] grpc::Status show(const v1::UserShowRequest& request, v1::User& reply) const;
+    [[nodiscard]] grpc::Status put(const v1::UserPutRequest& request, AdminChange& audited) const;
     // Adds what a put that has succeeded opens. `before` are the records as they were.
     void name_opened(const v1::UserPutRequest& request,
                      const std::shared_ptr<const cluster::MetaUsers>& before,
@@ -43,8 +40,7 @@ class UserCalls {
     [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
                                       const v1::UserRemoveRequest& request,
                                       v1::UserReply& reply) const;
-    [[nodiscard]] grpc::Status list_removed(const grpc::ServerContext& context,
-                                            const v1::UserListRequest& request,
+    [[nodiscard]] grpc::Status list_removed(const v1::UserListRequest& request,
                                             v1::UserListReply& reply) const;
     [[nodiscard]] grpc::Status forget(const grpc::ServerContext& context,
                                       const v1::UserForgetRequest& request,
@@ -56,15 +52,13 @@ class UserCalls {
   private:
     [[nodiscard]] std::string user_now(const std::string& name) const;
     [[nodiscard]] grpc::Status change(const UserOrder& order) const;
-    [[nodiscard]] grpc::Status put_user_form(const grpc::ServerContext& context,
-                                             const v1::UserPutRequest& request,
+    [[nodiscard]] grpc::Status put_user_form(const v1::UserPutRequest& request,
                                              AdminChange& audited) const;
     // `on`: the name of the first user.
     [[nodiscard]] grpc::Status change_all(const v1::UserImportRequest& request, UserBatch& batch,
                                           std::string& on) const;
 
     const AdminTarget& target_;
-    const AdminGate& gate_;
 };
 
 }  // namespace quorate::broker
