@@ -1,4 +1,4 @@
 target_sources(cluster_routing PRIVATE
-    exchange.cpp history_fields.cpp ingress.cpp lane_client.cpp large_message_gate.cpp leaders.cpp
+    exchange.cpp ingress.cpp lane_client.cpp large_message_gate.cpp leaders.cpp
     link_payloads.cpp parcel_codec.cpp parcel_meter.cpp post_office.cpp remote_outbound.cpp
-    skipped_parcels.cpp survey_fields.cpp traffic.cpp traffic_fields.cpp witness_writer.cpp)
+    skipped_parcels.cpp traffic.cpp witness_writer.cpp)

@@ -5,13 +5,11 @@
 
 #include "cluster/exchange/parcel_sections.h"
 #include "cluster/exchange/traffic_fields.h"
-#include "cluster/shard/record_fields.h"
 
 namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
-constexpr std::size_t kItemBytesMin = 8;  // no item of a list is smaller
 
 template <Counted Batch>
 bool empty(const Batch& batch) {
@@ -20,29 +18,6 @@ bool empty(const Batch& batch) {
 template <typename Item>
 bool empty(const std::vector<Item>& items) {
     return items.empty();
-}
-
-template <Counted Batch>
-void write_section(RecordWriter& out, const Batch& batch) {
-    write_field(out, batch);
-}
-template <typename Item>
-void write_section(RecordWriter& out, const std::vector<Item>& items) {
-    out.u32(static_cast<uint32_t>(items.size()));
-    for (const Item& item : items)
-        write_field(out, item);
-}
-
-template <Counted Batch>
-void read_section(RecordReader& in, Batch& batch) {
-    read_field(in, batch);
-}
-template <typename Item>
-void read_section(RecordReader& in, std::vector<Item>& items) {
-    const uint32_t count = read_count(in, kItemBytesMin);
-    items.reserve(count);
-    for (uint32_t i = 0; i < count && !in.failed(); ++i)
-        read_field(in, items.emplace_back());
 }
 
 template <typename Parcel>
@@ -58,7 +33,7 @@ void encode(std::string& bytes, const Parcel& parcel) {
     out.u8(kVersion);
     out.u32(mask);
     for_each_section(kKind, parcel, [&](const auto& section) {
-        if (!empty(section)) write_section(out, section);
+        if (!empty(section)) FieldWriter{out}(section);
     });
 }
 
@@ -82,7 +57,7 @@ Result<std::unique_ptr<Parcel>> decode(std::string_view bytes) {
     auto parcel = std::make_unique<Parcel>();
     for_each_section(kKind, *parcel, [&](auto& section) {
         if ((mask & 1U) != 0 && !in.failed()) {
-            read_section(in, section);
+            FieldReader{in}(section);
             if (empty(section)) in.fail();
         }
         mask >>= 1U;

@@ -12,7 +12,6 @@
 #include <string_view>
 
 #include "cluster/shard/actions.h"
-#include "proto/base/bytes.h"
 #include "proto/base/result.h"
 
 namespace quorate::cluster {
@@ -21,9 +20,5 @@ namespace quorate::cluster {
 void encode_answer(std::string& out, const Answer& answer);
 
 [[nodiscard]] Result<Answer> decode_answer(std::string_view bytes);
-
-// A part of answers that parcels have too.
-void write_owed(RecordWriter& out, const OwedReplay& replay);
-[[nodiscard]] OwedReplay read_owed(RecordReader& in);
 
 }  // namespace quorate::cluster

@@ -1,49 +1,65 @@
-// Fields that commands, answers and parcels have in common, written and read with everything
-// checked.
-//
-// Thread: any. Errors: a reader that meets what nobody writes fails.
+// The lists of fields that commands, answers and parcels have in common; see field_list.h.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
+#include <string>
+#include <utility>
 
-#include "proto/base/bytes.h"
+#include "cluster/field_list.h"
+#include "cluster/shard/actions.h"
 
 namespace quorate::cluster {
 
-inline void write_flag(RecordWriter& out, bool flag) {
-    out.u8(flag ? 1 : 0);
-}
+template <>
+inline constexpr auto kFields<mqtt::QoS> = enum_up_to(mqtt::QoS::ExactlyOnce);
+template <>
+inline constexpr auto kFields<mqtt::ReasonCode> = kOpenEnum;
+template <>
+inline constexpr auto kFields<SourceFence> = [](auto& io, auto& c) { io(c.source, c.term); };
+template <>
+inline constexpr auto kFields<ReplayId> = [](auto& io, auto& c) { io(c.epoch, c.number); };
+template <>
+inline constexpr auto kFields<OwedReplay> = [](auto& io, auto& c) { io(c.filter, c.from); };
 
-[[nodiscard]] inline bool read_flag(RecordReader& in) {
-    const uint8_t value = in.u8();
-    if (value > 1) in.fail();
-    return value == 1;
-}
+template <>
+inline constexpr auto kFields<ConnectionRef> = [](auto& io, auto& connection) {
+    if constexpr (Reads<decltype(io)>) {
+        connection = read_connection(io.record());
+    } else {
+        write_connection(io.record(), connection);
+    }
+};
+
+// A string that holds the stored record.
+template <>
+inline constexpr auto kFields<PendingReplay> = [](auto& io, auto& replay) {
+    if constexpr (Reads<decltype(io)>) {
+        auto read = read_replay(io.record().text());
+        io.require(read.has_value());
+        if (read) replay = std::move(*read);
+    } else {
+        std::string bytes;
+        RecordWriter out(bytes);
+        write_replay(out, replay);
+        io(bytes);
+    }
+};
 
 // A number below 2^31 with an optional hold (G11), whose presence the top bit tells. Without a hold
 // the bytes are those of feature level 3.
-inline constexpr uint32_t kHoldFollows = 1U << 31U;
-
-inline void write_with_hold(RecordWriter& out, uint32_t number, uint16_t hold_ms) {
-    out.u32((number & ~kHoldFollows) | (hold_ms != 0 ? kHoldFollows : 0));
-    if (hold_ms != 0) out.u16(hold_ms);
+void number_with_hold(auto& io, auto& number, auto& hold_ms) {
+    bool holds = hold_ms != 0;
+    io.template bits<uint32_t>(wide<31>(number), holds);
+    if (holds) io.present(hold_ms);
 }
 
-[[nodiscard]] inline uint32_t read_with_hold(RecordReader& in, uint16_t& hold_ms) {
-    const uint32_t number = in.u32();
-    if ((number & kHoldFollows) == 0) return number;
-    hold_ms = in.u16();
-    if (hold_ms == 0) in.fail();
-    return number & ~kHoldFollows;
-}
-
-// A count of items of at least `item_bytes` each: nothing is reserved that cannot follow.
-[[nodiscard]] inline uint32_t read_count(RecordReader& in, std::size_t item_bytes) {
-    const uint32_t count = in.u32();
-    if (count <= in.rest().size() / item_bytes) return count;
-    in.fail();
-    return 0;
+// The two share a byte, which without an output is that of feature level 8.
+void full_with_output(auto& io, auto& full, auto& output) {
+    bool has_output = output != ReplayOutput();
+    io.bits(full, has_output);
+    if (!has_output) return;
+    io(output.last_queued, output.live_copies);
+    io.require(output != ReplayOutput());
 }
 
 }  // namespace quorate::cluster

@@ -18,23 +18,6 @@ void PendingReplay::note_ahead(ShardId of) {
     ahead[at] = static_cast<char>(static_cast<uint8_t>(ahead[at]) | 1U << of.value() % 8);
 }
 
-void write_output(RecordWriter& out, bool full, const ReplayOutput& output) {
-    const bool any = output != ReplayOutput();
-    out.u8(static_cast<uint8_t>((full ? 1U : 0U) | (any ? 2U : 0U)));
-    if (!any) return;
-    out.id(output.last_queued);
-    out.u32(output.live_copies);
-}
-
-ReplayOutput read_output(RecordReader& in, bool& full) {
-    const uint8_t flags = in.u8();
-    full = (flags & 1U) != 0;
-    if (flags < 2) return {};
-    const ReplayOutput output{in.id<MessageNumber>(), in.u32()};
-    if (flags > 3 || output == ReplayOutput()) in.fail();
-    return output;
-}
-
 void write_replay(RecordWriter& out, const PendingReplay& replay) {
     out.u8(kVersion);
     out.id(replay.id.epoch);

@@ -47,10 +47,6 @@ struct ReplayOutput {
     bool operator==(const ReplayOutput&) const = default;
 };
 
-// The two share a byte, which without an output is that of feature level 8.
-void write_output(RecordWriter& out, bool full, const ReplayOutput& output);
-[[nodiscard]] ReplayOutput read_output(RecordReader& in, bool& full);
-
 void write_replay(RecordWriter& out, const PendingReplay& replay);
 // Nothing for bytes that no version wrote.
 [[nodiscard]] std::optional<PendingReplay> read_replay(std::string_view value);

@@ -96,13 +96,13 @@ std::string level16_link_bytes(const Item& item) {
     std::string bytes;
     std::string again;
     RecordWriter out(bytes);
-    write_field(out, item);
+    FieldWriter{out}(item);
     RecordReader in(bytes);
     Item read;
-    read_field(in, read);
+    FieldReader{in}(read);
     CHECK(in.finished());
     RecordWriter rewrite(again);
-    write_field(rewrite, read);
+    FieldWriter{rewrite}(read);
     CHECK(again == bytes);
     return bytes;
 }

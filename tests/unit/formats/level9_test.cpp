@@ -10,14 +10,14 @@ template <typename Item>
 std::string bytes_read_back(const Item& item) {
     std::string bytes;
     RecordWriter out(bytes);
-    write_field(out, item);
+    FieldWriter{out}(item);
     RecordReader in(bytes);
     Item read;
-    read_field(in, read);
+    FieldReader{in}(read);
     REQUIRE(in.finished());
     std::string again;
     RecordWriter second(again);
-    write_field(second, read);
+    FieldWriter{second}(read);
     CHECK(again == bytes);
     return bytes;
 }

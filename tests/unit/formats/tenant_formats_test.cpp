@@ -169,14 +169,14 @@ template <typename Item>
 std::string level17_link_bytes(const Item& item) {
     std::string bytes;
     RecordWriter out(bytes);
-    write_field(out, item);
+    FieldWriter{out}(item);
     RecordReader in(bytes);
     Item read;
-    read_field(in, read);
+    FieldReader{in}(read);
     CHECK(in.finished());
     std::string again;
     RecordWriter rewrite(again);
-    write_field(rewrite, read);
+    FieldWriter{rewrite}(read);
     CHECK(again == bytes);
     return bytes;
 }
