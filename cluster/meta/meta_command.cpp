@@ -1,398 +1,166 @@
 #include "cluster/meta/meta_command.h"
 
-#include <optional>
 #include <utility>
 
-#include "proto/base/bytes.h"
+#include "cluster/field_list.h"
 
 namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 2;
 
-// The flags of a StagedChange. All but the first need Feature::Revisions.
-constexpr unsigned kKeepsText = 1;
-constexpr unsigned kReplacesAny = 2;
-constexpr unsigned kHasCondition = 4;
-constexpr unsigned kNamesTenants = 8;
-constexpr unsigned kSameRevision = 16;
-
-void write_nodes(RecordWriter& out, const std::vector<NodeId>& nodes) {
-    out.u32(static_cast<uint32_t>(nodes.size()));
-    for (const NodeId node : nodes)
-        out.id(node);
-}
-
-// Of items of at least `bytes` each: more than the input could hold is a mistake.
-uint32_t read_count(RecordReader& in, std::size_t bytes) {
-    const uint32_t count = in.u32();
-    if (in.rest().size() / bytes >= count) return count;
-    in.fail();
-    return 0;
-}
-
-std::vector<NodeId> read_nodes(RecordReader& in) {
-    std::vector<NodeId> nodes(read_count(in, sizeof(uint32_t)));
-    for (NodeId& node : nodes)
-        node = in.id<NodeId>();
-    return nodes;
-}
-
-void write_body(RecordWriter& out, const FormCluster& body) {
-    out.u64(body.cluster_id);
-    out.u32(body.layout.shards);
-    out.u32(body.layout.topic_hash_levels);
-    out.u32(body.replication_factor);
-    out.u32(static_cast<uint32_t>(body.nodes.size()));
-    for (const FoundingNode& node : body.nodes) {
-        out.text(node.name);
-        out.text(node.address);
-    }
-    out.u32(static_cast<uint32_t>(body.groups.size()));
-    for (const FoundingGroup& group : body.groups) {
-        out.id(group.group);
-        write_nodes(out, group.voters);
-        write_nodes(out, group.learners);
-    }
-}
-void write_body(RecordWriter& out, const SetReplication& body) {
-    out.u32(body.factor);
-}
-void write_body(RecordWriter& out, const JoinNode& body) {
-    out.text(body.name);
-    out.text(body.address);
-}
-void write_body(RecordWriter& out, const StartNode& body) {
-    out.id(body.node);
-    out.text(body.address);
-    out.u32(body.feature_level);
-}
-void write_body(RecordWriter& out, const RenameNode& body) {
-    out.id(body.node);
-    out.text(body.name);
-}
-void write_body(RecordWriter& out, const SetZone& body) {
-    out.id(body.node);
-    out.text(body.zone);
-}
-void write_body(RecordWriter& out, const DrainNode& body) {
-    out.id(body.node);
-    out.text(body.note);
-}
-void write_body(RecordWriter& out, const UndrainNode& body) {
-    out.id(body.node);
-}
-void write_body(RecordWriter& out, const DecommissionNode& body) {
-    out.id(body.node);
-    out.text(body.note);
-    out.u8(body.force ? 1 : 0);
-}
-void write_body(RecordWriter& out, const NodeGone& body) {
-    out.id(body.node);
-}
-void write_body(RecordWriter& out, const ForgetNode& body) {
-    out.id(body.node);
-}
-void write_body(RecordWriter& out, const IncarnationDown& body) {
-    out.id(body.incarnation);
-}
-void write_body(RecordWriter& out, const PlaceGroup& body) {
-    out.id(body.group);
-    out.u64(body.version);
-    write_nodes(out, body.voters);
-    write_nodes(out, body.learners);
-}
-void write_body(RecordWriter& out, const ReplaceReplica& body) {
-    out.id(body.group);
-    out.id(body.replica);
-}
-void write_body(RecordWriter& out, const Configured& body) {
-    out.id(body.group);
-    out.id(body.index);
-    out.text(raft::encode(body.configuration));
-}
-void write_body(RecordWriter& out, const GrantRepair& body) {
-    out.id(body.node);
-    out.u32(static_cast<uint32_t>(body.groups.size()));
-    for (const GrantRepair::Group& each : body.groups) {
-        out.id(each.group);
-        out.u64(each.version);
-    }
-    out.id(body.restarts);
-    out.id(body.last_restart);
-}
-void write_body(RecordWriter& out, const EndRepair& body) {
-    out.id(body.node);
-    out.u32(static_cast<uint32_t>(body.groups.size()));
-    for (const GroupId group : body.groups)
-        out.id(group);
-}
-
-void write_body(RecordWriter& out, const PutUser& body) {
-    out.text(body.name);
-    out.text(body.text);
-}
-void write_body(RecordWriter& out, const ReplaceUser& body) {
-    out.text(body.name);
-    out.text(body.text);
-    out.u64(body.was);
-}
-void write_body(RecordWriter& out, const RemoveUser& body) {
-    out.text(body.name);
-}
-void write_body(RecordWriter& out, const PutRules& body) {
-    out.text(body.name);
-    out.text(body.text);
-}
-void write_body(RecordWriter& out, const RemoveRules& body) {
-    out.text(body.name);
-}
-void write_body(RecordWriter& out, const ChangeConnector& body) {
-    out.text(body.name);
-    out.text(body.text);
-    out.u64(body.was);
-}
-
-void write_changes(RecordWriter& out, const std::vector<TextChange>& changes) {
-    out.u32(static_cast<uint32_t>(changes.size()));
-    for (const TextChange& change : changes) {
-        out.text(change.name);
-        out.text(change.text.value_or(""));
-    }
-}
-void write_body(RecordWriter& out, const ChangeUsers& body) {
-    write_changes(out, body.changes);
-}
-void write_body(RecordWriter& out, const ChangeRules& body) {
-    write_changes(out, body.changes);
-}
-
-void write_body(RecordWriter& out, const StageChanges& body) {
-    out.u64(body.stage);
-    out.u64(body.base);
-    out.u32(body.part);
-    out.u64(body.bytes_max);
-    write_staged(out, body.changes);
-}
-void write_body(RecordWriter& out, const SwitchStage& body) {
-    out.u64(body.stage);
-    out.u32(body.parts);
-}
-void write_body(RecordWriter& out, const DropStage& body) {
-    write_body(out, SwitchStage{body.stage, body.parts});
-}
-void write_body(RecordWriter& /*out*/, const RaiseLevel& /*body*/) {}
-void write_body(RecordWriter& out, const ChangeDefinitions& body) {
-    write_staged(out, body.changes);
-}
-
-// An empty text is a removal.
-std::vector<TextChange> read_changes(RecordReader& in) {
-    std::vector<TextChange> changes(read_count(in, 2 * sizeof(uint32_t)));
-    for (TextChange& change : changes) {
-        change.name = in.text();
-        if (const std::string_view text = in.text(); !text.empty()) change.text = text;
-    }
-    return changes;
-}
-
-FormCluster read_form(RecordReader& in) {
-    FormCluster body;
-    body.cluster_id = in.u64();
-    body.layout.shards = in.u32();
-    body.layout.topic_hash_levels = in.u32();
-    body.replication_factor = in.u32();
-    body.nodes.resize(read_count(in, 2 * sizeof(uint32_t)));
-    for (FoundingNode& node : body.nodes) {
-        node.name = in.text();
-        node.address = in.text();
-    }
-    body.groups.resize(read_count(in, 3 * sizeof(uint32_t)));
-    for (FoundingGroup& group : body.groups) {
-        group.group = in.id<GroupId>();
-        group.voters = read_nodes(in);
-        group.learners = read_nodes(in);
-    }
-    return body;
-}
-
-PlaceGroup read_place(RecordReader& in) {
-    PlaceGroup body;
-    body.group = in.id<GroupId>();
-    body.version = in.u64();
-    body.voters = read_nodes(in);
-    body.learners = read_nodes(in);
-    return body;
-}
-
-Configured read_configured(RecordReader& in) {
-    Configured body;
-    body.group = in.id<GroupId>();
-    body.index = in.id<LogIndex>();
-    auto configuration = raft::decode_configuration(in.text());
-    if (configuration) {
-        body.configuration = std::move(*configuration);
-    } else {
-        in.fail();
-    }
-    return body;
-}
-
-DecommissionNode read_decommission(RecordReader& in) {
-    DecommissionNode body;
-    body.node = in.id<NodeId>();
-    body.note = in.text();
-    const uint8_t force = in.u8();
-    if (force > 1) in.fail();
-    body.force = force == 1;
-    return body;
-}
-
-GrantRepair read_grant(RecordReader& in) {
-    GrantRepair body;
-    body.node = in.id<NodeId>();
-    body.groups.resize(read_count(in, sizeof(uint32_t) + sizeof(uint64_t)));
-    for (GrantRepair::Group& each : body.groups)
-        each = {in.id<GroupId>(), in.u64()};
-    body.restarts = in.id<Incarnation>();
-    body.last_restart = in.id<Incarnation>();
-    return body;
-}
-
-EndRepair read_end_repair(RecordReader& in) {
-    EndRepair body;
-    body.node = in.id<NodeId>();
-    body.groups.resize(read_count(in, sizeof(uint32_t)));
-    for (GroupId& group : body.groups)
-        group = in.id<GroupId>();
-    return body;
-}
-
-StageChanges read_stage(RecordReader& in) {
-    StageChanges body{in.u64(), in.u64(), in.u32(), in.u64(), {}};
-    read_staged(in, body.changes);
-    return body;
-}
-
-ChangeDefinitions read_definitions(RecordReader& in) {
-    ChangeDefinitions body;
-    read_staged(in, body.changes);
-    return body;
-}
-
-// The index of the alternative in MetaCommandBody.
-MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
-    switch (kind) {
-        case 0:
-            return read_form(in);
-        case 1:
-            return JoinNode{in.text(), in.text()};
-        case 2:
-            return StartNode{in.id<NodeId>(), in.text(), in.u32()};
-        case 3:
-            return IncarnationDown{in.id<Incarnation>()};
-        case 4:
-            return ForgetNode{in.id<NodeId>()};
-        case 5:
-            return SetReplication{in.u32()};
-        case 6:
-            return DrainNode{in.id<NodeId>(), in.text()};
-        case 7:
-            return UndrainNode{in.id<NodeId>()};
-        case 8:
-            return read_decommission(in);
-        case 9:
-            return NodeGone{in.id<NodeId>()};
-        case 10:
-            return read_place(in);
-        case 11: {
-            const auto group = in.id<GroupId>();
-            return ReplaceReplica{group, in.id<ReplicaId>()};
-        }
-        case 12:
-            return read_configured(in);
-        case 13:
-            return PutUser{in.text(), in.text()};
-        case 14:
-            return RemoveUser{in.text()};
-        case 15: {
-            const std::string_view name = in.text();
-            return PutRules{name, in.text()};
-        }
-        case 16:
-            return RemoveRules{in.text()};
-        case 17:
-            return ReplaceUser{in.text(), in.text(), in.u64()};
-        case 18:
-            return RenameNode{in.id<NodeId>(), in.text()};
-        case 19:
-            return ChangeConnector{in.text(), in.text(), in.u64()};
-        case 20:
-            return SetZone{in.id<NodeId>(), in.text()};
-        case 21:
-            return ChangeUsers{read_changes(in)};
-        case 22:
-            return ChangeRules{read_changes(in)};
-        case 23:
-            return read_grant(in);
-        case 24:
-            return read_end_repair(in);
-        case 25:
-            return read_stage(in);
-        case 26:
-            return SwitchStage{in.u64(), in.u32()};
-        case 27:
-            return DropStage{in.u64(), in.u32()};
-        case 28:
-            return RaiseLevel{};
-        case 29:
-            return read_definitions(in);
-        default:
-            in.fail();
-            return ForgetNode{};
-    }
-}
-static_assert(std::variant_size_v<MetaCommandBody> == 30);
-
 }  // namespace
 
-void write_staged(RecordWriter& out, const std::vector<StagedChange>& changes) {
-    out.u32(static_cast<uint32_t>(changes.size()));
-    for (const StagedChange& change : changes) {
-        out.u8(static_cast<uint8_t>(change.kind));
-        out.text(change.name);
-        out.text(change.writer);
-        out.u8(static_cast<uint8_t>((change.keeps ? kKeepsText : 0) |
-                                    (change.was ? 0 : kReplacesAny) |
-                                    (change.if_revision ? kHasCondition : 0) |
-                                    (change.tenants.empty() ? 0 : kNamesTenants) |
-                                    (change.same_revision ? kSameRevision : 0)));
-        if (!change.keeps) out.text(change.text);
-        if (!change.keeps && change.was) out.u64(*change.was);
-        if (change.if_revision) out.u64(*change.if_revision);
-        if (!change.tenants.empty()) out.text(change.tenants);
+template <>
+constexpr auto kFields<FoundingNode> = [](auto& io, auto& c) { io(c.name, c.address); };
+
+template <>
+constexpr auto kFields<FoundingGroup> =
+    [](auto& io, auto& c) { io(c.group, c.voters, c.learners); };
+
+template <>
+constexpr auto kFields<FormCluster> = [](auto& io, auto& c) {
+    io(c.cluster_id, c.layout.shards, c.layout.topic_hash_levels, c.replication_factor, c.nodes,
+       c.groups);
+};
+
+template <>
+constexpr auto kFields<JoinNode> = [](auto& io, auto& c) { io(c.name, c.address); };
+
+template <>
+constexpr auto kFields<StartNode> =
+    [](auto& io, auto& c) { io(c.node, c.address, c.feature_level); };
+
+template <>
+constexpr auto kFields<IncarnationDown> = [](auto& io, auto& c) { io(c.incarnation); };
+
+template <>
+constexpr auto kFields<ForgetNode> = [](auto& io, auto& c) { io(c.node); };
+
+template <>
+constexpr auto kFields<SetReplication> = [](auto& io, auto& c) { io(c.factor); };
+
+template <>
+constexpr auto kFields<DrainNode> = [](auto& io, auto& c) { io(c.node, c.note); };
+
+template <>
+constexpr auto kFields<UndrainNode> = [](auto& io, auto& c) { io(c.node); };
+
+template <>
+constexpr auto kFields<DecommissionNode> = [](auto& io, auto& c) { io(c.node, c.note, c.force); };
+
+template <>
+constexpr auto kFields<NodeGone> = [](auto& io, auto& c) { io(c.node); };
+
+template <>
+constexpr auto kFields<PlaceGroup> =
+    [](auto& io, auto& c) { io(c.group, c.version, c.voters, c.learners); };
+
+template <>
+constexpr auto kFields<ReplaceReplica> = [](auto& io, auto& c) { io(c.group, c.replica); };
+
+template <>
+constexpr auto kFields<Configured> = [](auto& io, auto& c) {
+    io(c.group, c.index);
+    if constexpr (Reads<decltype(io)>) {
+        auto configuration = raft::decode_configuration(io.record().text());
+        io.require(static_cast<bool>(configuration));
+        if (configuration) c.configuration = std::move(*configuration);
+    } else {
+        io.record().text(raft::encode(c.configuration));
     }
+};
+
+template <>
+constexpr auto kFields<PutUser> = [](auto& io, auto& c) { io(c.name, c.text); };
+
+template <>
+constexpr auto kFields<RemoveUser> = [](auto& io, auto& c) { io(c.name); };
+
+template <>
+constexpr auto kFields<PutRules> = [](auto& io, auto& c) { io(c.name, c.text); };
+
+template <>
+constexpr auto kFields<RemoveRules> = [](auto& io, auto& c) { io(c.name); };
+
+template <>
+constexpr auto kFields<ReplaceUser> = [](auto& io, auto& c) { io(c.name, c.text, c.was); };
+
+template <>
+constexpr auto kFields<RenameNode> = [](auto& io, auto& c) { io(c.node, c.name); };
+
+template <>
+constexpr auto kFields<ChangeConnector> = [](auto& io, auto& c) { io(c.name, c.text, c.was); };
+
+template <>
+constexpr auto kFields<SetZone> = [](auto& io, auto& c) { io(c.node, c.zone); };
+
+// An empty text is a removal.
+template <>
+constexpr auto kFields<TextChange> = [](auto& io, auto& c) {
+    std::string_view text = c.text.value_or("");
+    io(c.name, text);
+    if constexpr (Reads<decltype(io)>) {
+        if (!text.empty()) c.text = text;
+    }
+};
+
+template <>
+constexpr auto kFields<ChangeUsers> = [](auto& io, auto& c) { io(c.changes); };
+
+template <>
+constexpr auto kFields<ChangeRules> = [](auto& io, auto& c) { io(c.changes); };
+
+template <>
+constexpr auto kFields<GrantRepair::Group> = [](auto& io, auto& c) { io(c.group, c.version); };
+
+template <>
+constexpr auto kFields<GrantRepair> =
+    [](auto& io, auto& c) { io(c.node, c.groups, c.restarts, c.last_restart); };
+
+template <>
+constexpr auto kFields<EndRepair> = [](auto& io, auto& c) { io(c.node, c.groups); };
+
+template <>
+constexpr auto kFields<StagedChange> = [](auto& io, auto& c) {
+    bool replaces_any = !c.was;
+    bool names_tenants = !c.tenants.empty();
+    io.number(c.kind);
+    io.require(c.kind >= RecordKind::User && c.kind <= RecordKind::Connector);
+    io(c.name, c.writer);
+    // All flags but the first need Feature::Revisions.
+    io.bits(c.keeps, replaces_any, c.if_revision, names_tenants, c.same_revision);
+    if constexpr (Reads<decltype(io)>) {
+        if (replaces_any) c.was.reset();
+    }
+    if (!c.keeps) io(c.text);
+    if (!c.keeps && c.was) io(*c.was);
+    if (c.if_revision) io(*c.if_revision);
+    if (names_tenants) io.present(c.tenants);
+};
+
+template <>
+constexpr auto kFields<StageChanges> =
+    [](auto& io, auto& c) { io(c.stage, c.base, c.part, c.bytes_max, c.changes); };
+
+template <>
+constexpr auto kFields<SwitchStage> = [](auto& io, auto& c) { io(c.stage, c.parts); };
+
+template <>
+constexpr auto kFields<DropStage> = [](auto& io, auto& c) { io(c.stage, c.parts); };
+
+template <>
+constexpr auto kFields<RaiseLevel> = [](auto&, auto&) {};
+
+template <>
+constexpr auto kFields<ChangeDefinitions> = [](auto& io, auto& c) { io(c.changes); };
+
+void write_staged(RecordWriter& out, const std::vector<StagedChange>& changes) {
+    FieldWriter{out}(changes);
 }
 
 void read_staged(RecordReader& in, std::vector<StagedChange>& changes) {
-    for (uint32_t left = read_count(in, 2 * sizeof(uint32_t)); left > 0; --left) {
-        StagedChange& change = changes.emplace_back();
-        change.kind = static_cast<RecordKind>(in.u8());
-        change.name = in.text();
-        change.writer = in.text();
-        const unsigned flags = in.u8();
-        change.keeps = (flags & kKeepsText) != 0;
-        change.same_revision = (flags & kSameRevision) != 0;
-        if ((flags & kReplacesAny) != 0) change.was.reset();
-        if (!change.keeps) change.text = in.text();
-        if (!change.keeps && change.was) change.was = in.u64();
-        if ((flags & kHasCondition) != 0) change.if_revision = in.u64();
-        if ((flags & kNamesTenants) != 0) change.tenants = in.text();
-        if (flags >= 2 * kSameRevision ||
-            change.tenants.empty() != ((flags & kNamesTenants) == 0) ||
-            change.kind < RecordKind::User || change.kind > RecordKind::Connector)
-            in.fail();
-    }
+    FieldReader{in}(changes);
 }
 
 void encode_meta_command(std::string& out, uint64_t token, const MetaCommandBody& body) {
@@ -400,7 +168,7 @@ void encode_meta_command(std::string& out, uint64_t token, const MetaCommandBody
     writer.u8(kVersion);
     writer.u8(static_cast<uint8_t>(body.index()));
     writer.u64(token);
-    std::visit([&writer](const auto& b) { write_body(writer, b); }, body);
+    FieldWriter(writer).alternative(body, body.index());
 }
 
 Result<MetaCommand> decode_meta_command(std::string_view in) {
@@ -409,7 +177,7 @@ Result<MetaCommand> decode_meta_command(std::string_view in) {
     const uint8_t kind = reader.u8();
     MetaCommand command;
     command.token = reader.u64();
-    command.body = read_body(reader, kind);
+    FieldReader(reader).alternative(command.body, kind);
     if (version == kVersion && reader.finished() && command.token != 0) return command;
     return Error{ErrorCode::Corrupt, "malformed meta command"};
 }
