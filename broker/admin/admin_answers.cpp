@@ -150,11 +150,17 @@ const NodeSummary* find_node(const ClusterSummary& summary, const std::string& t
     return found;
 }
 
+grpc::Status change_status(const Status& made) {
+    if (made.ok()) return grpc::Status::OK;
+    const auto& [code, message] = made.error();
+    if (code == ErrorCode::Stale) return {grpc::StatusCode::ABORTED, message};
+    if (code == ErrorCode::LimitExceeded) return {grpc::StatusCode::FAILED_PRECONDITION, message};
+    return status_of(made.error());
+}
+
 grpc::Status change_status(const char* kind, const std::string& name,
                            const Result<cluster::MetaCode>& code) {
-    if (!code.ok() && code.error().code == ErrorCode::LimitExceeded)
-        return {grpc::StatusCode::FAILED_PRECONDITION, code.error().message};
-    if (!code.ok()) return status_of(code.error());
+    if (!code.ok()) return change_status(code.error());
     if (*code == cluster::MetaCode::Applied) return grpc::Status::OK;
     if (*code == cluster::MetaCode::NotFound) return not_found(kind, name);
     return {grpc::StatusCode::FAILED_PRECONDITION,

@@ -148,15 +148,15 @@ class MainService final : public v1::Admin::Service {
                          v1::UserReply* reply) override {
         AdminChange& told = AdminCall::of(*context).change;
         const auto before = target_.definitions.users();
-        grpc::Status status = users_.put(*request, told);
+        grpc::Status status = users_.put(*request, told, *reply);
         if (status.ok()) users_.name_opened(*request, before, *reply);
         reply->set_created(told.before == "none" && !request->dry_run());
         return status;
     }
     grpc::Status UserSetPassword(grpc::ServerContext* context,
                                  const v1::UserSetPasswordRequest* request,
-                                 v1::UserReply*) override {
-        return users_.set_password(*context, *request);
+                                 v1::UserReply* reply) override {
+        return users_.set_password(*context, *request, *reply);
     }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
                             v1::UserReply* reply) override {

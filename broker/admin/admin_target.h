@@ -20,9 +20,24 @@
 #include "cluster/runtime/cluster.h"
 #include "proto/base/result.h"
 
+namespace grpc {
+class Status;
+}
+
 namespace quorate::broker {
 
 class Rebalancer;
+
+// The --owner that has applied a record; empty: none.
+[[nodiscard]] std::string owner_of(const cluster::BrokerRecords& records, cluster::RecordKind kind,
+                                   std::string_view name);
+// These two read the conditions of a request.
+[[nodiscard]] cluster::IfRevision if_revision_of(const auto& request) {
+    return request.has_if_revision() ? cluster::IfRevision(request.if_revision()) : std::nullopt;
+}
+[[nodiscard]] IfRevisions if_revisions_of(const auto& request, const std::string& name) {
+    return request.has_if_revision() ? IfRevisions{{name, request.if_revision()}} : IfRevisions();
+}
 
 // The nodes and the Raft groups.
 class MembershipTarget {
@@ -53,26 +68,37 @@ class DefinitionTarget {
     [[nodiscard]] virtual std::shared_ptr<const cluster::MetaUsers> users() const = 0;
     [[nodiscard]] virtual cluster::MetaRules rules() const = 0;
     [[nodiscard]] virtual cluster::BrokerRecords records() const = 0;
-    // The --owner that has applied a record; empty: none.
-    [[nodiscard]] std::string owner_of(cluster::RecordKind kind, std::string_view name) const;
+    [[nodiscard]] std::string owner_of(cluster::RecordKind kind, std::string_view name) const {
+        return broker::owner_of(records(), kind, name);
+    }
     [[nodiscard]] virtual ConnectorTarget& connectors() = 0;
 
-    // These three write what `meta` keeps beside the users, unchecked: see Cluster::change_user.
+    // See Cluster::change.
+    [[nodiscard]] virtual Result<cluster::NewRevisions> change(const cluster::ChangePlan& plan,
+                                                               cluster::ChangeMode mode) = 0;
+    // The same for a call. `revisions` may be null.
+    [[nodiscard]] grpc::Status write(bool dry_run,
+                                     const std::function<grpc::Status(cluster::ChangeList&)>& plan,
+                                     cluster::NewRevisions* revisions = nullptr);
+    // Only has `meta` decide the condition, if there is one.
+    [[nodiscard]] grpc::Status require(bool dry_run, cluster::RecordKind table,
+                                       std::string_view key, cluster::IfRevision if_revision);
+    // Writes a ban or a token.
     [[nodiscard]] virtual Code change_record(const UserOrder& order) = 0;
-    [[nodiscard]] virtual Code change_records(std::vector<cluster::TextChange> changes) = 0;
-    [[nodiscard]] virtual Code replace_record(const cluster::ReplaceUser& command) = 0;
 
-    // auth.cluster_users, which the next four require.
+    // auth.cluster_users, which the next three require. See UserEditor.
     [[nodiscard]] virtual bool has_cluster_users() const = 0;
-    [[nodiscard]] virtual Code change_user(const UserOrder& order) = 0;
-    [[nodiscard]] virtual Code put_user(const UserForm& form) = 0;
-    [[nodiscard]] virtual Code set_password(const PasswordChange& change) = 0;
-    [[nodiscard]] virtual Code change_users(UserBatch& batch) = 0;
+    [[nodiscard]] virtual Result<uint64_t> put_user(const UserForm& form) = 0;
+    [[nodiscard]] virtual Result<uint64_t> set_password(const PasswordChange& change) = 0;
+    [[nodiscard]] virtual Status change_users(UserBatch& batch) = 0;
 
-    [[nodiscard]] virtual Code change_rules(const RulesChanges& changes, bool dry_run) = 0;
-    // It sets StageChanges::bytes_max.
-    [[nodiscard]] virtual Code stage(cluster::StageChanges command) = 0;
-    [[nodiscard]] virtual Code switch_stage(const cluster::SwitchStage& command) = 0;
+    // It sets StageChanges::bytes_max. The stage of a dry run stays in this node's memory, until
+    // take_dry_stage() returns it, with whatever others there are.
+    [[nodiscard]] virtual Result<cluster::MetaAnswer> stage(cluster::StageChanges command,
+                                                            bool dry_run) = 0;
+    [[nodiscard]] virtual cluster::Staging take_dry_stage(uint64_t stage) = 0;
+    [[nodiscard]] virtual Result<cluster::MetaAnswer> switch_stage(
+        const cluster::SwitchStage& command) = 0;
 };
 
 // How this node judges logins and topics. It stores nothing; see AclStore for the details.

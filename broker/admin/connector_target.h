@@ -71,6 +71,7 @@ class ConnectorSwitch {
         std::string record;       // to be stored; empty: it is unchanged
         uint64_t was = 0;         // hash64 of the stored record; 0: there is none
         uint64_t revision = 0;
+        bool halts = false;  // halt() changes its record once
     };
 
     virtual ~ConnectorSwitch() = default;

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/tenant_marks.h"
+#include "cluster/meta/definition_kinds.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -18,22 +19,20 @@ Status check_meaning(const AdminTarget& target, const std::string& name, const C
     const auto records = target.definitions.users();
     for (const auto& [tenant, line] : rules.tenants) {
         if (context.tenants().contains(tenant)) continue;
-        const std::string key = mqtt::tenant_key(tenant);
-        const std::string* const text = records->find(key);
-        const auto stored = text != nullptr ? mqtt::parse_tenant(key, *text) : std::nullopt;
-        const bool gone = stored && (stored->removed || stored->removing ||
-                                     std::ranges::contains(context.removed_tenants(), tenant));
-        if (stored && !gone) continue;
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}:{}: {}", name, line,
-                                 gone ? fmt::format("the tenant \"{}\" is removed; take it out of "
-                                                    "the rule",
-                                                    tenant)
-                                      : fmt::format("there is no tenant \"{}\"; correct the name, "
-                                                    "or create the tenant first",
-                                                    tenant))};
+        const bool pruned = std::ranges::contains(context.removed_tenants(), tenant);
+        const std::string why = cluster::why_tenant_is_unnamed(*records, tenant, pruned);
+        if (!why.empty())
+            return Error{ErrorCode::InvalidArgument, fmt::format("{}:{}: {}", name, line, why)};
     }
     return {};
+}
+
+std::string named_tenants(const CheckedRules& rules, const v1::AclContext& context) {
+    std::string names;
+    for (const auto& [tenant, line] : rules.tenants) {
+        if (!context.tenants().contains(tenant)) names += (names.empty() ? "" : " ") + tenant;
+    }
+    return names;
 }
 
 bool leaves_no_list(const cluster::MetaRules& stored, const RulesChanges& changes) {
@@ -47,28 +46,22 @@ Status prepare_rules_change(const AdminTarget& target, const RulesChanges& chang
                             const Log& log) {
     if (Status marked = mark_tenants(target, log); !marked.ok()) return marked;
     const cluster::MetaRules stored = target.definitions.rules();
-    const auto records = target.definitions.users();
-    std::vector<cluster::TextChange> notes;
-    const auto note = [&](const char* key, bool wanted) {
-        if (records->contains(key) != wanted)
-            notes.push_back({key, wanted ? std::optional<std::string_view>("1") : std::nullopt});
-    };
     // Any removal counts, since another one may take the other lists at the same time.
     const bool removes = std::ranges::any_of(changes, [&](const auto& each) {
         return each.second.empty() && stored.contains(each.first);
     });
     const bool closes = target.membership.has(cluster::Feature::ClosedRights);
-    if (leaves_no_list(stored, changes) && (open || !closes)) {
-        note(kAclRemovedKey, true);
-        note(kAclClosedKey, false);
-    } else if (removes && closes) {
-        // This node may not have seen yet that another one has deleted it.
-        notes.push_back({kAclClosedKey, "1"});
-    }
-    if (notes.empty()) return {};
-    const Result<cluster::MetaCode> code = target.definitions.change_records(std::move(notes));
-    if (!code.ok()) return code.error();
-    if (*code == cluster::MetaCode::Applied) return {};
+    const bool opens = leaves_no_list(stored, changes) && (open || !closes);
+    if (!opens && !(removes && closes)) return {};
+    const auto noted = target.definitions.change(
+        [opens](cluster::ChangeList& list) {
+            if (opens) list.put(cluster::RecordKind::User, kAclRemovedKey, "1");
+            list.put(cluster::RecordKind::User, kAclClosedKey, opens ? "" : "1");
+            return Status();
+        },
+        cluster::ChangeMode::Wait);
+    if (noted.ok()) return {};
+    if (noted.error().code != ErrorCode::LimitExceeded) return noted.error();
     return Error{
         ErrorCode::LimitExceeded,
         "the cluster has no room to note that a list was removed; remove a ban, a token or "

@@ -49,9 +49,9 @@ Result<SelectedTenants> ask_for_selected(const AdminTarget& target) {
 }
 
 // A stage changes many records in one step, and only if they are still as they were read.
-Result<cluster::MetaCode> store_marks(const AdminTarget& target,
-                                      const cluster::BrokerRecords& records,
-                                      std::span<const mqtt::TenantRecord> marked) {
+Result<cluster::MetaAnswer> store_marks(const AdminTarget& target,
+                                        const cluster::BrokerRecords& records,
+                                        std::span<const mqtt::TenantRecord> marked) {
     v1::Stage stage;
     begin_stage(records.staging->switched(), stage);
     uint32_t parts = 0;
@@ -65,8 +65,8 @@ Result<cluster::MetaCode> store_marks(const AdminTarget& target,
                                     texts.emplace_back(mqtt::tenant_text(marked.front())),
                                     hash64(*records.users->find(key))});
         }
-        Result<cluster::MetaCode> code = target.definitions.stage(std::move(part));
-        if (!code.ok() || *code != cluster::MetaCode::Applied) return code;
+        Result<cluster::MetaAnswer> answer = target.definitions.stage(std::move(part), false);
+        if (!answer.ok() || answer->code != cluster::MetaCode::Applied) return answer;
     }
     return target.definitions.switch_stage({stage.id(), parts});
 }
@@ -93,9 +93,10 @@ Status try_marking(const AdminTarget& target, const Log& log) {
         open += ruled ? 0 : 1;
     }
     if (!marked.empty()) {
-        const Result<cluster::MetaCode> code = store_marks(target, records, marked);
-        if (!code.ok()) return code.error();
-        if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
+        const Result<cluster::MetaAnswer> answer = store_marks(target, records, marked);
+        if (!answer.ok()) return answer.error();
+        if (answer->code != cluster::MetaCode::Applied)
+            return Error{ErrorCode::Stale, to_string(answer->code)};
         log.info({"tenants_marked", "the tenants that no ACL rule selects are now marked open"},
                  {{"open", open}, {"closed", marked.size() - open}});
     }

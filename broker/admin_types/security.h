@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,14 +13,17 @@
 
 namespace quorate::broker {
 
+// The revisions that definitions must have, by name; see cluster::IfRevision.
+using IfRevisions = std::map<std::string, uint64_t>;
+
 // A user of the cluster as he is to be; no `text`: he is to go.
 struct UserOrder {
     std::string name;
     std::optional<std::string> text;  // "HASH" or "HASH:group,group"
-    bool dry_run = false;
-    uint32_t line = 1;  // in its file
+    uint32_t line = 1;                // in its file
     std::optional<std::string> before{};
     bool replaces_tombstone = false;
+    uint64_t revision = 0;  // after the change
 };
 
 struct UserBatch {
@@ -28,6 +32,8 @@ struct UserBatch {
     bool dry_run = false;
     uint32_t created_before = 0;  // by earlier dry runs of the same import
     bool whole = false;           // see UserImportRequest
+    IfRevisions if_revisions{};
+    bool removes_one = false;  // so it is an error if that user does not exist
 };
 
 // A user given as fields. The views live as long as the call.
@@ -37,6 +43,7 @@ struct UserForm {
     std::string_view groups;    // with commas between
     bool dry_run = false;
     bool no_password = false;  // the user is to have none
+    IfRevisions if_revisions{};
 };
 
 // A new password for a user who keeps their groups. The views live as long as the call.
@@ -45,6 +52,7 @@ struct PasswordChange {
     std::string_view password;
     std::string_view hash_as;  // see new_hash()
     bool dry_run = false;
+    IfRevisions if_revisions{};
 };
 
 // Lists of access rules by name, as YAML; empty: the list is to go.

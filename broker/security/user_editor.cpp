@@ -2,37 +2,38 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include <fmt/format.h>
 
 #include "broker/auth/password_file.h"
 #include "broker/auth/user_form.h"
 #include "broker/security/user_room.h"
-#include "proto/base/hash.h"
+#include "cluster/meta/definition_kinds.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 #include "proto/base/user_line.h"
-#include "proto/mqtt/tenant_record.h"
 
 namespace quorate::broker {
 namespace {
 
-// Compare and swap: a stale replica or a concurrent change must not bring back an old password,
-// old groups or a removed user. `edit` makes the new entry from the present one.
-Result<cluster::MetaCode> edit_user(cluster::Cluster& cluster, const std::string& name,
-                                    const std::function<std::string(std::string_view)>& edit) {
-    constexpr int kAttempts = 4;  // of two seconds each, which outlast the failure of a node
-    for (int attempt = 1;; ++attempt) {
-        const auto users = cluster.users();
-        const std::string* const found = users->find(name);
-        if (found == nullptr) return cluster::MetaCode::NotFound;
-        const std::string entry = edit(*found);
-        auto code = cluster.replace_user({name, entry, hash64(*found)});
-        if (code.ok() && *code != cluster::MetaCode::Stale) return code;
-        if (attempt < kAttempts) continue;
-        if (!code.ok()) return code;
-        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
-    }
+constexpr auto kUsers = cluster::RecordKind::User;
+
+Result<cluster::NewRevisions> write_users(cluster::Cluster& cluster, const IfRevisions& conditions,
+                                          bool dry_run, const cluster::ChangePlan& plan) {
+    if (!std::ranges::all_of(std::views::keys(conditions), cluster::is_user))
+        return Error{ErrorCode::InvalidArgument, "a user name must not start with \"#\""};
+    return cluster.change(
+        [&](cluster::ChangeList& list) {
+            for (const auto& [name, revision] : conditions)
+                list.require(kUsers, name, revision);
+            return plan(list);
+        },
+        dry_run ? cluster::ChangeMode::DryRun : cluster::ChangeMode::Wait);
+}
+
+Error no_such_user(const std::string& name) {
+    return {ErrorCode::NotFound, fmt::format("user \"{:.256}\" not found", name)};
 }
 
 Status check_order(const UserOrder& order, const std::string& file) {
@@ -70,15 +71,8 @@ Status check_tenant(const cluster::UserTable* records, std::string_view groups) 
         return Error{ErrorCode::InvalidArgument,
                      "expected either a tenant or the group $no-tenant"};
     if (records == nullptr) return {};
-    const std::string key = mqtt::tenant_key(tenant);
-    const std::string* const text = records->find(key);
-    const auto record = text != nullptr ? mqtt::parse_tenant(key, *text) : std::nullopt;
-    if (record && record->active()) return {};
-    return Error{ErrorCode::InvalidArgument,
-                 fmt::format("tenant \"{}\" {}; see `quoratectl tenant list`", tenant,
-                             !record           ? "does not exist"
-                             : record->removed ? "was removed"
-                                               : "is being removed")};
+    const std::string why = cluster::why_tenant_takes_nothing(*records, tenant);
+    return why.empty() ? Status() : Error{ErrorCode::InvalidArgument, why};
 }
 
 // A new password must neither take a user out of its tenant nor give its name to another customer.
@@ -139,10 +133,9 @@ Status UserEditor::check_room(std::size_t more) const {
     return Error{ErrorCode::LimitExceeded, std::move(text)};
 }
 
-Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
-    const auto users = cluster_.users();
+Status UserEditor::plan(UserBatch& batch, cluster::ChangeList& list) const {
+    const auto& users = list.read().users;
     std::map<std::string_view, const UserOrder*> earlier;
-    std::vector<cluster::TextChange> changes;
     std::size_t created = 0;
     for (UserOrder& order : batch.orders) {
         if (const Status valid = check_order(order, batch.file); !valid.ok()) {
@@ -165,56 +158,66 @@ Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
             order.text = keeping_upgrade(*order.text, *order.before);
         order.replaces_tombstone = order.text && users->contains(cluster::removed_key(order.name));
         if (order.text && !order.before && !order.replaces_tombstone) ++created;
-        changes.push_back({order.name, order.text});
+        if (batch.removes_one && !order.before) return no_such_user(order.name);
+        order.revision = list.read().revision_of(kUsers, order.name);
+        // An apply is judged as a whole, with the tenants that it creates.
+        if (!batch.whole) list.put(kUsers, order.name, order.text.value_or(""));
     }
-    if (const Status room = check_room(batch.created_before + created); !room.ok())
-        return room.error();
-    if (batch.dry_run || changes.empty()) return cluster::MetaCode::Applied;
-    return cluster_.change_users(std::move(changes));
+    return check_room(batch.created_before + created);
 }
 
-Result<cluster::MetaCode> UserEditor::change_user(const UserOrder& order) const {
-    UserBatch check{{order}, "user", true};
-    if (auto valid = change_users(check); !valid.ok()) return valid;
-    if (order.dry_run)
-        return order.text || check.orders.front().before ? cluster::MetaCode::Applied
-                                                         : cluster::MetaCode::NotFound;
-    return cluster_.change_user(order.name, check.orders.front().text);
+Status UserEditor::change_users(UserBatch& batch) const {
+    const std::vector<UserOrder> given = batch.orders;
+    const auto revisions =
+        write_users(cluster_, batch.if_revisions, batch.dry_run, [&](cluster::ChangeList& list) {
+            batch.orders = given;
+            return plan(batch, list);
+        });
+    if (!revisions.ok()) return revisions.error();
+    for (UserOrder& order : batch.orders) {
+        if (const auto found = revisions->find(order.name); found != revisions->end())
+            order.revision = found->second;
+    }
+    return {};
 }
 
-Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
-    const Result<std::string> groups = check_user_form(form.name, form.password, form.groups);
-    if (!groups.ok()) return groups.error();
-    const auto users = cluster_.users();
-    const std::string* const found = users->find(form.name);
-    const std::string existing = found == nullptr ? "" : *found;
-    if (form.no_password && !form.password.empty())
-        return Error{ErrorCode::InvalidArgument, "expected either a password or no_password"};
-    if (const Status placed = check_tenant(users.get(), *groups); !placed.ok())
+Status UserEditor::plan(const UserForm& form, const std::string& groups,
+                        cluster::ChangeList& list) const {
+    const auto& users = list.read().users;
+    const std::string existing(list.read().text_of(kUsers, form.name));
+    if (const Status placed = check_tenant(users.get(), groups); !placed.ok())
         return placed.error();
     if (existing.empty() && form.password.empty() && !form.no_password) {
         return Error{ErrorCode::InvalidArgument,
                      "user \"" + form.name +
                          "\" does not exist, and a new user needs a password, or no_password"};
     }
-    if (const Status stays = check_not_leaving(
-            *users, form.name, keeping_client_ids(*groups, groups_of_entry(existing)));
-        !stays.ok())
-        return stays.error();
-    const bool has_place = found != nullptr || users->contains(cluster::removed_key(form.name));
-    if (const Status room = check_room(has_place ? 0 : 1); !room.ok()) return room.error();
-    if (form.dry_run) return cluster::MetaCode::Applied;
-    if (form.password.empty() && !form.no_password) {
-        return edit_user(cluster_, form.name, [&](std::string_view entry) {
-            return user_entry(entry, "", keeping_client_ids(*groups, groups_of_entry(entry)));
-        });
-    }
-    return change_user(
-        {form.name, user_entry(form.no_password ? kNoPassword : existing, form.password,
-                               keeping_client_ids(*groups, groups_of_entry(existing)))});
+    const std::string kept = keeping_client_ids(groups, groups_of_entry(existing));
+    if (Status stays = check_not_leaving(*users, form.name, kept); !stays.ok()) return stays;
+    const bool has_place = !existing.empty() || users->contains(cluster::removed_key(form.name));
+    if (Status room = check_room(has_place ? 0 : 1); !room.ok()) return room;
+    const std::string entry =
+        user_entry(form.no_password ? kNoPassword : existing, form.password, kept);
+    UserBatch one{{{form.name, entry}}, "user"};
+    if (!form.password.empty() || form.no_password) return plan(one, list);
+    // Only a change of the groups alone may move the user to another tenant.
+    list.put(kUsers, form.name, entry);
+    return {};
 }
 
-Result<cluster::MetaCode> UserEditor::set_password(const PasswordChange& change) const {
+Result<uint64_t> UserEditor::put_user(const UserForm& form) const {
+    const Result<std::string> groups = check_user_form(form.name, form.password, form.groups);
+    if (!groups.ok()) return groups.error();
+    if (form.no_password && !form.password.empty())
+        return Error{ErrorCode::InvalidArgument, "expected either a password or no_password"};
+    const auto revisions =
+        write_users(cluster_, form.if_revisions, form.dry_run,
+                    [&](cluster::ChangeList& list) { return plan(form, *groups, list); });
+    if (!revisions.ok()) return revisions.error();
+    return revisions->at(form.name);
+}
+
+Result<uint64_t> UserEditor::set_password(const PasswordChange& change) const {
     if (const auto checked = check_user_form(change.name, change.password, ""); !checked.ok())
         return checked.error();
     if (change.password.empty())
@@ -223,14 +226,16 @@ Result<cluster::MetaCode> UserEditor::set_password(const PasswordChange& change)
         return Error{ErrorCode::InvalidArgument,
                      "expected the hash format argon2id, scram-sha-256 or scram-sha-512"};
     }
-    const auto users = cluster_.users();
-    const std::string* const found = users->find(change.name);
-    if (found == nullptr) return cluster::MetaCode::NotFound;
-    if (change.dry_run) return cluster::MetaCode::Applied;
-    // Hashing is slow, so it stays outside the compare and swap.
-    const std::string hash = new_hash(change.hash_as, *found, change.password);
-    return edit_user(cluster_, change.name,
-                     [&](std::string_view entry) { return with_hash(entry, hash); });
+    const auto revisions = write_users(
+        cluster_, change.if_revisions, change.dry_run, [&](cluster::ChangeList& list) -> Status {
+            const std::string entry(list.read().text_of(kUsers, change.name));
+            if (entry.empty()) return no_such_user(change.name);
+            list.put(kUsers, change.name,
+                     with_hash(entry, new_hash(change.hash_as, entry, change.password)));
+            return {};
+        });
+    if (!revisions.ok()) return revisions.error();
+    return revisions->at(change.name);
 }
 
 }  // namespace quorate::broker

@@ -18,14 +18,16 @@ class UserEditor {
     UserEditor(cluster::Cluster& cluster, const std::atomic<uint64_t>& memory_limit, bool rehashes)
         : cluster_(cluster), memory_limit_(memory_limit), rehashes_(rehashes) {}
 
-    [[nodiscard]] Result<cluster::MetaCode> change_user(const UserOrder& order) const;
-    // These two hash the password on the calling thread.
-    [[nodiscard]] Result<cluster::MetaCode> put_user(const UserForm& form) const;
-    [[nodiscard]] Result<cluster::MetaCode> set_password(const PasswordChange& change) const;
+    // These two hash the password on the calling thread, and return the user's revision.
+    [[nodiscard]] Result<uint64_t> put_user(const UserForm& form) const;
+    [[nodiscard]] Result<uint64_t> set_password(const PasswordChange& change) const;
     // All or none. Sets UserOrder::before, and leaves a hash that a login has upgraded in place.
-    [[nodiscard]] Result<cluster::MetaCode> change_users(UserBatch& batch) const;
+    [[nodiscard]] Status change_users(UserBatch& batch) const;
 
   private:
+    [[nodiscard]] Status plan(UserBatch& batch, cluster::ChangeList& list) const;
+    [[nodiscard]] Status plan(const UserForm& form, const std::string& groups,
+                              cluster::ChangeList& list) const;
     [[nodiscard]] Status check_room(std::size_t more) const;
 
     cluster::Cluster& cluster_;

@@ -5,6 +5,8 @@
 
 #include "broker/edge/publish/admin_publisher.h"
 #include "cluster/runtime/node_look.h"
+#include "proto/base/environment.h"
+#include "storage/state_store.h"
 
 namespace quorate::broker {
 namespace {
@@ -42,7 +44,7 @@ cluster::MetaRules NodeAdminTarget::rules() const {
     return rules == nullptr ? cluster::MetaRules() : *rules;
 }
 
-Result<cluster::MetaCode> NodeAdminTarget::change_users(UserBatch& batch) {
+Status NodeAdminTarget::change_users(UserBatch& batch) {
     if (batch.orders.size() > cluster::kFewUsers && batch.orders.front().text &&
         node_.status.disk_full()) {
         return Error{ErrorCode::LimitExceeded,
@@ -51,10 +53,28 @@ Result<cluster::MetaCode> NodeAdminTarget::change_users(UserBatch& batch) {
     return editor_.change_users(batch);
 }
 
-Result<cluster::MetaCode> NodeAdminTarget::stage(cluster::StageChanges command) {
+Result<cluster::MetaAnswer> NodeAdminTarget::stage(cluster::StageChanges command, bool dry_run) {
     // Every node holds the stages, and about as much again while it switches one.
     command.bytes_max = std::clamp<uint64_t>(node_.memory_limit.load() / 4, 32U << 20U, 1U << 30U);
-    return cluster_.stage(command);
+    if (!dry_run) return cluster_.stage(command);
+    storage::StateBatch unused;
+    const std::lock_guard lock(dry_mutex_);
+    for (const cluster::DropStage& left : dry_watch_.abandoned(dry_stages_, SystemClock().now()))
+        dry_stages_.drop(left.stage, unused);
+    command.base = 0;
+    // A part is out of turn if another node has answered an earlier one. The switch says so.
+    const cluster::MetaCode code = dry_stages_.add(command, unused);
+    cluster::MetaAnswer answer;
+    if (code != cluster::MetaCode::Stale) answer.code = code;
+    return answer;
+}
+
+cluster::Staging NodeAdminTarget::take_dry_stage(uint64_t stage) {
+    storage::StateBatch unused;
+    const std::lock_guard lock(dry_mutex_);
+    cluster::Staging taken = dry_stages_;
+    dry_stages_.drop(stage, unused);
+    return taken;
 }
 
 Result<TestMessageAck> NodeAdminTarget::publish(TestMessage message,

@@ -3,6 +3,8 @@
 // Thread: any that may wait. Owner: the broker; the parts outlive it.
 #pragma once
 
+#include <mutex>
+
 #include "broker/admin/admin_target.h"
 #include "broker/inspect/usage_exchange.h"
 #include "broker/security/acl_store.h"
@@ -49,24 +51,19 @@ class NodeAdminTarget final : MembershipTarget, DefinitionTarget, AccessTarget, 
     Code change_record(const UserOrder& order) override {
         return cluster_.change_user(order.name, order.text);
     }
-    Code change_records(std::vector<cluster::TextChange> changes) override {
-        return cluster_.change_users(std::move(changes));
-    }
-    Code replace_record(const cluster::ReplaceUser& command) override {
-        return cluster_.replace_user(command);
+    Result<cluster::NewRevisions> change(const cluster::ChangePlan& plan,
+                                         cluster::ChangeMode mode) override {
+        return cluster_.change(plan, mode);
     }
     bool has_cluster_users() const override { return cluster_users_; }
-    Code change_user(const UserOrder& order) override { return editor_.change_user(order); }
-    Code put_user(const UserForm& form) override { return editor_.put_user(form); }
-    Code set_password(const PasswordChange& change) override {
+    Result<uint64_t> put_user(const UserForm& form) override { return editor_.put_user(form); }
+    Result<uint64_t> set_password(const PasswordChange& change) override {
         return editor_.set_password(change);
     }
-    Code change_users(UserBatch& batch) override;
-    Code change_rules(const RulesChanges& changes, bool dry_run) override {
-        return acl_.change_rules(changes, dry_run);
-    }
-    Code stage(cluster::StageChanges command) override;
-    Code switch_stage(const cluster::SwitchStage& command) override {
+    Status change_users(UserBatch& batch) override;
+    Result<cluster::MetaAnswer> stage(cluster::StageChanges command, bool dry_run) override;
+    cluster::Staging take_dry_stage(uint64_t stage) override;
+    Result<cluster::MetaAnswer> switch_stage(const cluster::SwitchStage& command) override {
         return cluster_.switch_stage(command);
     }
 
@@ -111,6 +108,9 @@ class NodeAdminTarget final : MembershipTarget, DefinitionTarget, AccessTarget, 
     const bool standalone_ = !node_.deployment.has_peers;
     const bool cluster_users_ = node_.config.auth.cluster_users;
     const UserEditor editor_{cluster_, node_.memory_limit, node_.config.auth.rehash_passwords};
+    std::mutex dry_mutex_;
+    cluster::Staging dry_stages_;
+    cluster::StageWatch dry_watch_;
 };
 
 }  // namespace quorate::broker

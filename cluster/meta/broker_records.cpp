@@ -29,9 +29,9 @@ uint64_t BrokerRecords::revision_of(RecordKind table, std::string_view key) cons
 }
 
 void ChangeList::put(RecordKind table, std::string_view key, std::string_view text,
-                     IfRevision if_revision, std::string_view tenants) {
+                     std::string_view tenants) {
     const std::string_view stored = read_.text_of(table, key);
-    add({table, key, {}, false, text, stored.empty() ? 0 : hash64(stored), if_revision, tenants});
+    add({table, key, {}, false, text, stored.empty() ? 0 : hash64(stored), {}, tenants});
 }
 
 void ChangeList::require(RecordKind table, std::string_view key, IfRevision if_revision) {
@@ -43,6 +43,21 @@ void ChangeList::add(StagedChange change) {
         if (!text->empty()) *text = texts_.emplace_back(*text);
     }
     changes_.push_back(change);
+}
+
+void ChangeList::keep_conditions() {
+    std::erase_if(changes_, [](const StagedChange& change) { return !change.keeps; });
+}
+
+NewRevisions ChangeList::revisions_after(const MetaAnswer& answer) const {
+    NewRevisions out;
+    for (std::size_t at = 0; at < changes_.size(); ++at) {
+        const StagedChange& change = changes_[at];
+        out.emplace(change.name, at < answer.revisions.size()
+                                     ? answer.revisions[at]
+                                     : read_.revision_of(change.kind, change.name));
+    }
+    return out;
 }
 
 MetaCommandBody ChangeList::older_command() const {

@@ -6,6 +6,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -48,6 +50,9 @@ struct BrokerRecords {
     [[nodiscard]] uint64_t revision_of(RecordKind table, std::string_view key) const;
 };
 
+// By key, after a change; in a dry run, as they are.
+using NewRevisions = std::map<std::string, uint64_t, std::less<>>;
+
 // Owns the texts of its changes.
 class ChangeList {
   public:
@@ -60,19 +65,31 @@ class ChangeList {
 
     // Replaces the record that was read, and no later one. An empty text removes it.
     void put(RecordKind table, std::string_view key, std::string_view text,
-             IfRevision if_revision = {}, std::string_view tenants = {});
+             std::string_view tenants = {});
     // Adds only a condition, if there is one.
     void require(RecordKind table, std::string_view key, IfRevision if_revision);
     void add(StagedChange change);
+    // Drops all but what require() has added.
+    void keep_conditions();
 
     // Returns what a release without Feature::Revisions understands of these changes. Requires:
     // they are of one table, and at most one is of a connector.
     [[nodiscard]] MetaCommandBody older_command() const;
+    [[nodiscard]] NewRevisions revisions_after(const MetaAnswer& answer) const;
 
   private:
     BrokerRecords read_;
     std::vector<StagedChange> changes_;
     std::deque<std::string> texts_;
+};
+
+// Makes its changes of what the list has read. It is called again after a concurrent change. It
+// adds its conditions first, so that a conflict is reported even if the plan then fails.
+using ChangePlan = std::function<Status(ChangeList&)>;
+enum class ChangeMode : uint8_t {
+    Wait,
+    Brief,   // it waits for two seconds, for a caller that can try another time
+    DryRun,  // see MetaState::rehearse()
 };
 
 // Puts a refusal of a change into words. Stale: a revision is not the expected one.

@@ -73,9 +73,9 @@ std::string why_tenant_takes_nothing(const UserTable& records, std::string_view 
                        record ? going : "does not exist");
 }
 
-std::string why_tenant_is_unnamed(const UserTable& records, std::string_view name) {
+std::string why_tenant_is_unnamed(const UserTable& records, std::string_view name, bool leaves) {
     const auto record = tenant_under(records, mqtt::tenant_key(name));
-    if (record && !record->gone()) return {};
+    if (record && !record->gone() && !leaves) return {};
     if (record) return fmt::format("the tenant \"{}\" is removed; take it out of the rule", name);
     return fmt::format("there is no tenant \"{}\"; correct the name, or create the tenant first",
                        name);

@@ -52,6 +52,8 @@ extern const std::array<DefinitionKind, 5> kDefinitionKinds;
 // Says why nothing may be stored for this tenant. Empty: it is active.
 [[nodiscard]] std::string why_tenant_takes_nothing(const UserTable& records, std::string_view name);
 // Says why an ACL list may not name this tenant. Empty: it may, as long as its data stays.
-[[nodiscard]] std::string why_tenant_is_unnamed(const UserTable& records, std::string_view name);
+// `leaves`: the same step removes the tenant.
+[[nodiscard]] std::string why_tenant_is_unnamed(const UserTable& records, std::string_view name,
+                                                bool leaves = false);
 
 }  // namespace quorate::cluster

@@ -48,6 +48,19 @@ constexpr std::chrono::seconds kReplaceLimit{2};
 constexpr std::chrono::seconds kSwitchLimit{30};
 constexpr std::chrono::seconds kOneSeedLimit{30};
 
+// Below Feature::Revisions the leader may be of an older release, so this node makes the checks.
+Result<MetaAnswer> answer_to(const ChangeList& list, ChangeMode mode, Membership& nodes) {
+    if (list.changes().empty()) return MetaAnswer();
+    const bool counted = allows(list.read().level, Feature::Revisions);
+    if (mode == ChangeMode::DryRun || !counted) {
+        MetaAnswer rehearsed = MetaState::rehearse(list.read(), list.changes());
+        if (mode == ChangeMode::DryRun || rehearsed.code != MetaCode::Applied) return rehearsed;
+    }
+    const MetaCommandBody command =
+        counted ? ChangeDefinitions{list.changes()} : list.older_command();
+    return mode == ChangeMode::Brief ? nodes.ask(command, kReplaceLimit) : nodes.ask(command);
+}
+
 }  // namespace
 
 class Cluster::Impl {
@@ -589,8 +602,9 @@ BrokerRecords Cluster::records() const {
     const MetaNode* node = view.state->node(self);
     const bool started =
         node != nullptr && impl_->incarnation < make_incarnation(self, node->next_incarnation);
-    return {view.state->users(), started ? view.state->rules() : nullptr, view.state->connectors(),
-            view.state->staging()};
+    BrokerRecords out = view.state->records();
+    if (!started) out.rules = nullptr;
+    return out;
 }
 
 // style-exempt(shared_ptr): see users().
@@ -615,42 +629,47 @@ Result<MetaCode> Cluster::change_user(const std::string& name,
                                      : MetaCommandBody(RemoveUser{name}));
 }
 
-Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
-    return impl_->nodes->change(command, kReplaceLimit);
+Result<NewRevisions> Cluster::change(const ChangePlan& plan, ChangeMode mode) {
+    constexpr int kAttempts = 40;
+    // Enough for this node's replica to get the change that has come between.
+    constexpr std::chrono::milliseconds kPause{25};
+    for (int attempt = 1;; ++attempt) {
+        ChangeList list(impl_->nodes->meta().newest_view().state->records());
+        const Status planned = plan(list);
+        if (!planned.ok()) list.keep_conditions();
+        const Result<MetaAnswer> answer = answer_to(list, mode, *impl_->nodes);
+        if (!answer.ok()) return answer.error();
+        const Status made = refusal_in(*answer);
+        if (made.ok() && !planned.ok()) return planned.error();
+        if (made.ok()) return list.revisions_after(*answer);
+        if (made.error().code != ErrorCode::Unavailable || attempt == kAttempts)
+            return made.error();
+        std::this_thread::sleep_for(kPause);
+    }
 }
 
 bool Cluster::has(Feature feature) const {
     return allows(impl_->nodes->meta().newest_view().state->cluster().feature_level, feature);
 }
 
-Result<MetaCode> Cluster::change_users(std::vector<TextChange> changes) {
-    return impl_->nodes->change(ChangeUsers{std::move(changes)});
-}
-
 Result<MetaCode> Cluster::change_users_briefly(std::vector<TextChange> changes) {
     return impl_->nodes->change(ChangeUsers{std::move(changes)}, kReplaceLimit);
 }
 
+Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
+    return impl_->nodes->change(command, kReplaceLimit);
+}
+
 Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
-    // Unlike a batch, the removal of one list that does not exist is answered NotFound.
-    if (changes.size() == 1 && !changes.front().text)
-        return impl_->nodes->change(RemoveRules{changes.front().name});
     return impl_->nodes->change(ChangeRules{std::move(changes)});
 }
 
-Result<MetaCode> Cluster::stage(const StageChanges& command) {
-    return impl_->nodes->change(command);
+Result<MetaAnswer> Cluster::stage(const StageChanges& command) {
+    return impl_->nodes->ask(command);
 }
 
-Result<MetaCode> Cluster::switch_stage(const SwitchStage& command) {
-    return impl_->nodes->change(command, kSwitchLimit);
-}
-
-Result<MetaCode> Cluster::change_connector(const std::string& name,
-                                           const std::optional<std::string>& text, uint64_t was) {
-    if (text && text->empty()) return MetaCode::Invalid;
-    if (text && text->size() > MetaState::kConnectorBytesMax) return MetaCode::LimitExceeded;
-    return impl_->nodes->change(ChangeConnector{name, text ? *text : std::string_view(), was});
+Result<MetaAnswer> Cluster::switch_stage(const SwitchStage& command) {
+    return impl_->nodes->ask(command, kSwitchLimit);
 }
 
 std::unique_ptr<LoopPort> Cluster::make_port(

@@ -242,27 +242,23 @@ class Cluster {
     // style-exempt(shared_ptr): as users().
     void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules,
               std::shared_ptr<const MetaTexts> connectors);  // style-exempt(shared_ptr): the same
-    // Puts a user in the place of one of that name, or removes him when there is no `text`. Answers
-    // when every node obeys that, or has lost the right to act. As order(), but alone as well.
+    // The one write of users, ACL lists, connectors, tenants and queues: all changes of the plan,
+    // or none. It answers when every node obeys them, or has lost the right to act. As order(), but
+    // alone as well. Errors: those of the plan and of refusal_in().
+    [[nodiscard]] Result<NewRevisions> change(const ChangePlan& plan,
+                                              ChangeMode mode = ChangeMode::Wait);
+    // These two are for what lies beside the users, and are answered likewise. The first removes
+    // the record if there is no `text`, and the second waits as ChangeMode::Brief.
     [[nodiscard]] Result<MetaCode> change_user(const std::string& name,
                                                const std::optional<std::string>& text);
-    // The same for what can be tried again another time: it waits for two seconds at most.
-    [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
-    // The same for several users, or lists of rules, at once.
-    [[nodiscard]] Result<MetaCode> change_users(std::vector<TextChange> changes);
-    // The same with the short wait of replace_user(), for a caller that tries again by itself.
     [[nodiscard]] Result<MetaCode> change_users_briefly(std::vector<TextChange> changes);
+    [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
     [[nodiscard]] Result<MetaCode> change_rules(std::vector<TextChange> changes);
     // A switch is answered like those.
-    [[nodiscard]] Result<MetaCode> stage(const StageChanges& command);
-    [[nodiscard]] Result<MetaCode> switch_stage(const SwitchStage& command);
+    [[nodiscard]] Result<MetaAnswer> stage(const StageChanges& command);
+    [[nodiscard]] Result<MetaAnswer> switch_stage(const SwitchStage& command);
     // By `meta` as it is known here. Thread: any.
     [[nodiscard]] bool has(Feature feature) const;
-    // The same for a connector, if its record is still the one that was read, else Stale. `was`:
-    // hash64 of that text, or 0 if there was none.
-    [[nodiscard]] Result<MetaCode> change_connector(const std::string& name,
-                                                    const std::optional<std::string>& text,
-                                                    uint64_t was);
 
     // One for each loop, before its thread runs. `tell` is called when something has come for
     // LoopPort::receive(), by the thread that sent it: with the sender's loop when it was sent in

@@ -77,9 +77,13 @@ class Membership {
     }
     [[nodiscard]] Result<MetaCode> change(const MetaCommandBody& command,
                                           std::chrono::seconds limit = kChangeLimit) {
-        const auto answer = asker().ask_and_wait(new_token(), command, limit);
+        const auto answer = ask(command, limit);
         if (!answer.ok()) return answer.error();
         return answer->code;
+    }
+    [[nodiscard]] Result<MetaAnswer> ask(const MetaCommandBody& command,
+                                         std::chrono::seconds limit = kChangeLimit) {
+        return asker().ask_and_wait(new_token(), command, limit);
     }
     [[nodiscard]] virtual MetaRunner& meta() = 0;
 

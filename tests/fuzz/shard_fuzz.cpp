@@ -371,7 +371,7 @@ void run_stages(RecordReader in) {
     }
     ASSERT(meta.cluster().feature_level == kFeatureLevel, "the cluster is formed");
     while (in.rest().size() >= 4) {
-        const uint8_t kind = in.u8() % 4;
+        const uint8_t kind = in.u8() % 5;
         const uint64_t stage = in.u8() % 4;
         const uint32_t part = in.u8() % 3;
         const std::size_t bytes = in.u8();
@@ -381,6 +381,7 @@ void run_stages(RecordReader in) {
         MetaCommandBody body = staged;
         if (kind == 2) body = SwitchStage{stage, part};
         if (kind == 3) body = DropStage{stage, part};
+        if (kind == 4) body = ChangeDefinitions{staged.changes};
         std::string command;
         encode_meta_command(command, 1, body);
         apply_meta(command);

@@ -4,12 +4,9 @@
 
 #include <grpcpp/support/status.h>
 
-#include <fmt/format.h>
-
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/tenants/tenant_views.h"
-#include "broker/tenants/tenant_table.h"
 
 namespace quorate::broker {
 namespace {
@@ -25,65 +22,39 @@ std::optional<mqtt::TenantRecord> tenant_of_queue(const cluster::UserTable& reco
     return wanted.ok() ? std::optional(*wanted) : std::nullopt;
 }
 
-// Returns the tenants that the same apply creates, of those that concern its queues.
-TenantTable new_tenants_of(const cluster::UserTable& records,
-                           const v1::ApplyStageRequest& request) {
-    std::vector<mqtt::TenantRecord> fresh;
-    for (const v1::TenantPutRequest& each : request.queue_tenants()) {
-        Result<mqtt::TenantRecord> wanted = wanted_tenant(each);
-        if (wanted.ok() && !stored_tenant(records, each.name()))
-            fresh.push_back(std::move(wanted).value());
-    }
-    std::ranges::sort(fresh, {}, &mqtt::TenantRecord::name);
-    return TenantTable(std::move(fresh));
-}
-
 }  // namespace
 
 grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest& request,
                           StageBuilder& builder) {
-    constexpr auto kRefused = grpc::StatusCode::FAILED_PRECONDITION;
     const auto records = target.definitions.users();
-    const auto tenants = request.queues().empty() ? nullptr : TenantTable::read(*records);
-    const TenantTable fresh = new_tenants_of(*records, request);
     std::vector<cluster::QueueRecord> aliased;
     std::vector<cluster::QueueRecord> pruned;
-    std::size_t total = cluster::QueueTable::read(*records)->all().size();
     for (const v1::DeclaredQueuePutRequest& each : request.queues()) {
         const auto tenant = tenant_of_queue(*records, request, each.tenant());
         Result<cluster::QueueRecord> wanted =
             wanted_queue(target, each, tenant ? &*tenant : nullptr, std::nullopt);
         if (!wanted.ok()) return status_of(wanted.error());
         const auto stored = stored_queue(*records, wanted->name);
-        if (stored && stored->filter != wanted->filter)
-            return {kRefused, fmt::format("the filter of queue {} cannot change; use another name",
-                                          each.name())};
+        builder.require(cluster::RecordKind::User, wanted->key(), if_revision_of(each));
         // A file without `full` does not take back a choice that a command has made.
         if (stored && stored->settings.chosen) wanted->settings.chosen = true;
         // Nor does a file without `cross_tenant` take the tenants from a queue of an older level.
         if (stored && stored->settings.cross_tenant == cluster::CrossTenant::Unmarked &&
             !each.settings().has_cross_tenant())
             wanted->settings.cross_tenant = cluster::CrossTenant::Unmarked;
-        if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
-            if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
-                return status_of(reach.error());
-        }
-        if (const Status reach = check_reach(*wanted, &fresh); !reach.ok())
-            return status_of(reach.error());
-        if (!stored) ++total;
         if (wanted->emqx && !(stored && stored->emqx)) aliased.push_back(*wanted);
         builder.add({cluster::RecordKind::User, wanted->key(), stored ? stored->text() : "",
                      wanted->text()});
     }
     for (const v1::DeclaredQueueRequest& each : request.remove_queues()) {
-        const auto stored = stored_queue(*records, stored_queue_name(each.name(), each.tenant()));
+        const std::string name = stored_queue_name(each.name(), each.tenant());
+        builder.require(cluster::RecordKind::User, std::string(cluster::kQueueKeyPrefix) + name,
+                        if_revision_of(each));
+        const auto stored = stored_queue(*records, name);
         if (!stored) continue;
-        --total;
         if (!request.delete_data()) pruned.push_back(*stored);
         builder.add({cluster::RecordKind::User, stored->key(), stored->text(), ""});
     }
-    if (!request.queues().empty() && total > kDeclaredQueuesMax)
-        return {kRefused, "the cluster would have more than its limit of 2,000 declared queues"};
     if (aliased.empty() && pruned.empty()) return grpc::Status::OK;
     std::vector<cluster::QueueRecord> asked = aliased;
     asked.insert(asked.end(), pruned.begin(), pruned.end());

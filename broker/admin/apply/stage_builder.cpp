@@ -1,10 +1,14 @@
 #include "broker/admin/apply/stage_builder.h"
 
+#include <algorithm>
+
 #include <grpcpp/support/status.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/apply/ownership.h"
 #include "broker/security/record_fingerprint.h"
+#include "cluster/meta/definition_kinds.h"
+#include "cluster/meta/meta_state.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/bytes.h"
 #include "proto/base/environment.h"
@@ -13,11 +17,6 @@
 
 namespace quorate::broker {
 namespace {
-
-const char* kind_name(cluster::RecordKind kind) {
-    if (kind == cluster::RecordKind::User) return "user";
-    return kind == cluster::RecordKind::Rules ? "acl" : "connector";
-}
 
 bool is_tenant_tombstone(std::string_view name, std::string_view text) {
     if (!name.starts_with(mqtt::kTenantKeyPrefix)) return false;
@@ -55,12 +54,9 @@ uint64_t fingerprint_of_settings(const StageBuilder::Wanted& wanted, std::string
 }  // namespace
 
 std::optional<cluster::RecordKind> kind_named(std::string_view name) {
-    using enum cluster::RecordKind;
-    if (name == "tenant" || name == "queue") return User;  // `meta` keeps them beside the users
-    for (const cluster::RecordKind kind : {User, Rules, Connector}) {
-        if (name == kind_name(kind)) return kind;
-    }
-    return std::nullopt;
+    const auto kind =
+        std::ranges::find(cluster::kDefinitionKinds, name, &cluster::DefinitionKind::word);
+    return kind != cluster::kDefinitionKinds.end() ? std::optional(kind->table) : std::nullopt;
 }
 
 // The time comes first, so that the oldest stages make room.
@@ -71,21 +67,21 @@ void begin_stage(uint64_t base, v1::Stage& stage) {
     stage.set_parts(0);
 }
 
-grpc::Status stage_status(const Result<cluster::MetaCode>& code) {
-    if (!code.ok()) return status_of(code.error());
-    if (*code == cluster::MetaCode::Applied) return grpc::Status::OK;
-    if (*code == cluster::MetaCode::Stale)
-        return {grpc::StatusCode::ABORTED,
-                "another apply or command has changed the cluster meanwhile; nothing was applied"};
-    if (*code == cluster::MetaCode::LimitExceeded)
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                "the cluster would have more than 2,000,000 users, 64 ACL lists or 256 connectors, "
-                "or 50,000 tenants, or the change is larger than a quarter of "
-                "limits.memory_high_water"};
-    if (*code == cluster::MetaCode::Exists)
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                "the prefixes of two tenants would overlap; nothing was applied"};
-    return {grpc::StatusCode::FAILED_PRECONDITION, to_string(*code)};
+grpc::Status stage_overtaken() {
+    return {grpc::StatusCode::ABORTED,
+            "another apply or command has changed the cluster meanwhile; nothing was applied"};
+}
+
+grpc::Status stage_status(const Result<cluster::MetaAnswer>& answer) {
+    if (!answer.ok()) return status_of(answer.error());
+    Status made = cluster::refusal_in(*answer);
+    if (made.ok()) return grpc::Status::OK;
+    if (made.error().code == ErrorCode::Unavailable) return stage_overtaken();
+    const bool too_large = answer->code == cluster::MetaCode::LimitExceeded && answer->why.empty();
+    return change_status(Error{
+        made.error().code,
+        (too_large ? "the change is larger than a quarter of limits.memory_high_water, or " : "") +
+            made.error().message + "; nothing was applied"});
 }
 
 std::string StageBuilder::judge(const Wanted& wanted) {
@@ -93,7 +89,7 @@ std::string StageBuilder::judge(const Wanted& wanted) {
     v1::Stage& stage = *reply_.mutable_stage();
     const uint64_t fingerprint = fingerprint_of_settings(wanted, wanted.text);
     OverwriteVerdict verdict = judge_overwrite(
-        last_writer(wanted, staging_->writer_of(wanted.kind, wanted.name)),
+        last_writer(wanted, staging_.writer_of(wanted.kind, wanted.name)),
         {stage.options().owner(), stage.options().force(),
          wanted.stored == wanted.text ? fingerprint
                                       : fingerprint_of_settings(wanted, wanted.stored),
@@ -102,23 +98,33 @@ std::string StageBuilder::judge(const Wanted& wanted) {
         stage.set_conflicts(stage.conflicts() + 1);
         if (stage.conflicts() <= kConflictsListedMax) {
             v1::ApplyReply::Conflict& conflict = *reply_.add_conflicts();
-            // The key of a tenant or a queue is `#KIND NAME`.
-            const bool keyed =
-                wanted.kind == cluster::RecordKind::User && wanted.name.starts_with('#');
-            const std::size_t blank = wanted.name.find(' ');
-            conflict.set_kind(keyed ? std::string(wanted.name.substr(1, blank - 1))
-                                    : kind_name(wanted.kind));
-            conflict.set_name(std::string(wanted.name.substr(keyed ? blank + 1 : 0)));
+            const cluster::DefinitionKind& kind = *cluster::kind_of(wanted.kind, wanted.name);
+            conflict.set_kind(kind.word);
+            conflict.set_name(std::string(kind.name_in(wanted.name)));
             conflict.set_why(verdict.conflict);
         }
     }
     return wanted.text.empty() || wanted.leaves ? std::string() : std::move(verdict.writer);
 }
 
+void StageBuilder::require(cluster::RecordKind kind, std::string_view name,
+                           cluster::IfRevision if_revision) {
+    if (if_revision)
+        list_.add({kind, name, staging_.writer_of(kind, name), true, {}, 0, if_revision});
+}
+
 void StageBuilder::add(const Wanted& wanted) {
+    const bool keeps = wanted.stored == wanted.text;
+    const bool refers = !keeps && allows(list_.read().level, cluster::Feature::Revisions);
     const std::string writer = judge(wanted);
-    push({wanted.kind, wanted.name, writer, wanted.stored == wanted.text, wanted.text,
-          wanted.stored.empty() ? 0 : hash64(wanted.stored)});
+    push({wanted.kind,
+          wanted.name,
+          writer,
+          keeps,
+          wanted.text,
+          wanted.stored.empty() ? 0 : hash64(wanted.stored),
+          {},
+          refers ? wanted.tenants : ""});
 }
 
 void StageBuilder::add(const ConnectorSwitch::Entry& connector) {
@@ -130,41 +136,41 @@ void StageBuilder::add(const ConnectorSwitch::Entry& connector) {
 }
 
 void StageBuilder::push(cluster::StagedChange change) {
-    if (change.keeps && change.writer == staging_->writer_of(change.kind, change.name)) return;
+    if (change.keeps && change.writer == staging_.writer_of(change.kind, change.name)) return;
     if (change.keeps) change.text = {};
-    for (std::string_view* text : {&change.name, &change.writer, &change.text})
-        *text = texts_.emplace_back(*text);
-    changes_.push_back(change);
+    list_.add(change);
 }
 
 void StageBuilder::forget_removed(cluster::RecordKind kind) {
     constexpr std::size_t kForgottenMax = 50'000;
-    const cluster::BrokerRecords records = target_.definitions.records();
-    const auto& texts = kind == cluster::RecordKind::Rules ? records.rules : records.connectors;
-    if (texts == nullptr) return;
-    staging_->scan_writers(kind, [&](std::string_view name, std::string_view writer) {
-        const std::string* const beside_users = records.users->find(name);
+    if (list_.read().rules == nullptr) return;
+    staging_.scan_writers(kind, [&](std::string_view name, std::string_view writer) {
+        const cluster::DefinitionKind* const described = cluster::kind_of(kind, name);
         const bool exists =
-            kind == cluster::RecordKind::User
-                ? beside_users != nullptr && !is_tenant_tombstone(name, *beside_users)
-                : texts->contains(name);
+            described != nullptr && described->defines(name, list_.read().text_of(kind, name));
         if (!exists && read_writer(writer).owner == reply_.stage().options().owner())
             push({kind, name, "", true});
-        return changes_.size() < kForgottenMax;
+        return changes().size() < kForgottenMax;
     });
 }
 
 grpc::Status StageBuilder::send() {
     constexpr std::size_t kPartBytes = 512U << 10U;
     v1::Stage& stage = *reply_.mutable_stage();
-    if (stage.options().dry_run() || refused()) return grpc::Status::OK;
-    for (auto next = changes_.begin(); next != changes_.end();) {
+    const bool dry_run = stage.options().dry_run();
+    if (!dry_run && refused()) return grpc::Status::OK;
+    // A leader of an older release could not even read the condition.
+    const auto conditional =
+        std::ranges::find_if(changes(), &cluster::StagedChange::needs_revisions);
+    if (conditional != changes().end() && !allows(list_.read().level, cluster::Feature::Revisions))
+        return stage_status(cluster::MetaState::rehearse(list_.read(), {conditional, 1}));
+    for (auto next = changes().begin(); next != changes().end();) {
         cluster::StageChanges part{stage.id(), stage.base(), stage.parts(), 0, {}};
-        for (std::size_t bytes = 0; next != changes_.end() && bytes < kPartBytes; ++next) {
+        for (std::size_t bytes = 0; next != changes().end() && bytes < kPartBytes; ++next) {
             bytes += next->name.size() + next->writer.size() + next->text.size();
             part.changes.push_back(*next);
         }
-        if (grpc::Status sent = stage_status(target_.definitions.stage(std::move(part)));
+        if (grpc::Status sent = stage_status(target_.definitions.stage(std::move(part), dry_run));
             !sent.ok())
             return sent;
         stage.set_parts(stage.parts() + 1);

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,28 +20,36 @@ namespace quorate::broker {
 // Gives it a new ID and no parts.
 void begin_stage(uint64_t base, v1::Stage& stage);
 // For an answer of `meta` to a part or to the switch.
-[[nodiscard]] grpc::Status stage_status(const Result<cluster::MetaCode>& code);
+[[nodiscard]] grpc::Status stage_status(const Result<cluster::MetaAnswer>& answer);
+// Another apply or command has come between.
+[[nodiscard]] grpc::Status stage_overtaken();
 
 class StageBuilder {
   public:
     struct Wanted {
         cluster::RecordKind kind = cluster::RecordKind::User;
         std::string_view name;
-        std::string_view stored;  // empty: there is none
-        std::string_view text;    // empty: it is to be removed
-        bool leaves = false;      // `text` only begins its removal, so nobody owns it any more
+        std::string_view stored;     // empty: there is none
+        std::string_view text;       // empty: it is to be removed
+        bool leaves = false;         // `text` only begins its removal, so nobody owns it any more
+        std::string_view tenants{};  // see StagedChange
     };
 
     // It keeps `reply.stage` up to date, and adds the conflicts.
     StageBuilder(const AdminTarget& target, v1::ApplyReply& reply)
-        : target_(target), staging_(target.definitions.records().staging), reply_(reply) {}
+        : target_(target), list_(target.definitions.records()), reply_(reply) {}
 
-    // For a user, a tenant or an ACL list.
+    // Call it before add() for the same record.
+    void require(cluster::RecordKind kind, std::string_view name, cluster::IfRevision if_revision);
+    // For all kinds but connectors.
     void add(const Wanted& wanted);
     void add(const ConnectorSwitch::Entry& connector);
     // Forgets the owner's records of this kind that no longer exist, up to a bound.
     void forget_removed(cluster::RecordKind kind);
-    // Stores nothing in a dry run, or once there is a conflict.
+    [[nodiscard]] const std::vector<cluster::StagedChange>& changes() const {
+        return list_.changes();
+    }
+    // Stores nothing once there is a conflict, and a dry run stores only in this node's memory.
     [[nodiscard]] grpc::Status send();
     [[nodiscard]] bool refused() const {
         return reply_.stage().conflicts() > 0 && !reply_.stage().options().force();
@@ -54,10 +61,9 @@ class StageBuilder {
     void push(cluster::StagedChange change);
 
     const AdminTarget& target_;
-    const std::shared_ptr<const cluster::Staging> staging_;
+    cluster::ChangeList list_;
+    const cluster::Staging& staging_ = *list_.read().staging;
     v1::ApplyReply& reply_;
-    std::vector<cluster::StagedChange> changes_;
-    std::deque<std::string> texts_;  // that changes_ point to
 };
 
 }  // namespace quorate::broker

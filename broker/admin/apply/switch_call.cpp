@@ -11,6 +11,7 @@
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/rules_write.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "cluster/meta/meta_state.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -95,9 +96,14 @@ grpc::Status SwitchCall::run(AdminChange& audited) {
     v1::Stage& stage = *reply_.mutable_stage();
     const uint32_t earlier = stage.conflicts();
     StageBuilder trial(parts_.target, reply_);
+    for (const auto& [name, revision] : conditions_)
+        trial.require(cluster::RecordKind::Connector, name, revision);
     for (const ConnectorSwitch::Entry& each : planned_)
         trial.add(each);
-    if (stage.options().dry_run()) return status;
+    if (stage.options().dry_run()) {
+        status = rehearse(trial.changes());
+        return status.ok() ? check_pruned() : status;
+    }
     if (trial.refused()) {
         const std::string first = reply_.conflicts().empty()
                                       ? fmt::format("the stage has {} conflicts", stage.conflicts())
@@ -108,6 +114,7 @@ grpc::Status SwitchCall::run(AdminChange& audited) {
     }
     stage.set_conflicts(earlier);
     reply_.clear_conflicts();
+    if (status = rehearse(trial.changes()); !status.ok()) return status;
     status = switch_all(audited);
     if (status.ok()) return start_connectors();
     connectors_->give_up();
@@ -126,13 +133,21 @@ grpc::Status SwitchCall::read_stage() {
         if (before_.staging->switched() == stage.id()) begin_stage(stage.id(), stage);
         if (before_.staging->switched() != stage.base() || before_.rules == nullptr) break;
         if (stage.parts() == 0) return grpc::Status::OK;
-        if (auto changes = before_.staging->changes_of(stage.id(), stage.parts())) {
-            changes_ = std::move(*changes);
-            std::erase_if(changes_, [](const cluster::StagedChange& each) { return each.keeps; });
+        const bool dry_run = stage.options().dry_run();
+        staging_ =
+            dry_run ? parts_.target.definitions.take_dry_stage(stage.id()) : *before_.staging;
+        if (auto changes = staging_.changes_of(stage.id(), stage.parts())) {
+            staged_ = std::move(*changes);
+            std::ranges::copy_if(staged_, std::back_inserter(changes_),
+                                 [](const cluster::StagedChange& each) { return !each.keeps; });
+            return grpc::Status::OK;
+        }
+        if (dry_run) {
+            whole_ = false;
             return grpc::Status::OK;
         }
     } while (clock.now() < deadline && wait.pause());
-    return stage_status(cluster::MetaCode::Stale);
+    return stage_overtaken();
 }
 
 grpc::Status SwitchCall::prepare_connectors() {
@@ -145,6 +160,9 @@ grpc::Status SwitchCall::prepare_connectors() {
         if (!parsed.ok()) return connector_refusal(parsed.error());
         definitions_ = std::move(parsed).value();
     }
+    auto conditions = conditions_of(request_.connectors(), definitions_);
+    if (!conditions.ok()) return connector_refusal(conditions.error());
+    conditions_ = std::move(conditions).value();
     auto prepared =
         store.prepare({*text,
                        {request_.remove_connectors().begin(), request_.remove_connectors().end()},
@@ -173,18 +191,42 @@ grpc::Status SwitchCall::check_pruned() const {
     return grpc::Status::OK;
 }
 
-grpc::Status SwitchCall::switch_all(AdminChange& audited) {
+RulesChanges SwitchCall::staged_lists() const {
     RulesChanges lists;
     for (const cluster::StagedChange& change : changes_) {
         if (change.kind == cluster::RecordKind::Rules) lists.emplace(change.name, change.text);
     }
+    return lists;
+}
+
+// A real run does it too, so that no connector is halted for a switch that `meta` would refuse.
+grpc::Status SwitchCall::rehearse(const std::vector<cluster::StagedChange>& of_connectors) {
+    if (!whole_)
+        reply_.add_warnings(
+            "this node does not have all parts of the dry run, so it has not checked the limits "
+            "and references of the whole; send all requests to one node");
+    const Status meant = check_staged_lists(parts_.target, staged_lists(), changes_);
+    if (!meant.ok()) return status_of(meant.error());
+    staged_.insert(staged_.end(), of_connectors.begin(), of_connectors.end());
+    const cluster::MetaAnswer answer =
+        cluster::MetaState::rehearse(parts_.target.definitions.records(), staged_);
+    staged_ = {};
+    return stage_status(answer);
+}
+
+grpc::Status SwitchCall::switch_all(AdminChange& audited) {
+    const RulesChanges lists = staged_lists();
     v1::AclReply impact;
     if (!lists.empty()) {
         // If this marks tenants, the stage is overtaken, and the caller begins again.
-        Status ready = check_staged_lists(parts_.target, lists, changes_);
-        if (ready.ok()) ready = prepare_rules_change(parts_.target, lists, false, parts_.log);
+        const Status ready = prepare_rules_change(parts_.target, lists, false, parts_.log);
         if (!ready.ok()) return status_of(ready.error());
         count_ended_subscriptions(NodeAsker(parts_.target.nodes), lists, impact);
+    }
+    for (const ConnectorSwitch::Entry& each : planned_) {
+        const auto own = conditions_.find(each.name);
+        if (each.halts && own != conditions_.end() && own->second != cluster::kAnyRevision)
+            own->second = before_.revisions->next(cluster::DefinitionId::Connector, own->second);
     }
     if (const Status halted = connectors_->halt(); !halted.ok())
         return connector_refusal(halted.error());
@@ -193,9 +235,11 @@ grpc::Status SwitchCall::switch_all(AdminChange& audited) {
     if (!planned.ok()) return {grpc::StatusCode::ABORTED, planned.error().message};
     planned_ = std::move(planned).value();
     StageBuilder builder(parts_.target, reply_);
+    for (const auto& [name, revision] : conditions_)
+        builder.require(cluster::RecordKind::Connector, name, revision);
     for (const ConnectorSwitch::Entry& each : planned_)
         builder.add(each);
-    if (builder.refused()) return stage_status(cluster::MetaCode::Stale);
+    if (builder.refused()) return stage_overtaken();
     if (grpc::Status sent = builder.send(); !sent.ok()) return sent;
     const v1::Stage& stage = reply_.stage();
     if (stage.parts() == 0) return grpc::Status::OK;

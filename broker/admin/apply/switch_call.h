@@ -40,6 +40,8 @@ class SwitchCall {
   private:
     [[nodiscard]] grpc::Status read_stage();
     [[nodiscard]] grpc::Status prepare_connectors();
+    [[nodiscard]] grpc::Status rehearse(const std::vector<cluster::StagedChange>& of_connectors);
+    [[nodiscard]] RulesChanges staged_lists() const;
     [[nodiscard]] grpc::Status check_pruned() const;
     [[nodiscard]] grpc::Status switch_all(AdminChange& audited);
     [[nodiscard]] grpc::Status start_connectors();
@@ -50,7 +52,12 @@ class SwitchCall {
     v1::ApplyReply& reply_;
     const ConnectorWait waits_{parts_.target};
     cluster::BrokerRecords before_;
-    std::vector<cluster::StagedChange> changes_;  // of users and lists; they point into before_
+    cluster::Staging staging_;  // that has the stage
+    // Both are without the connectors, and point into staging_. The second has what changes a text.
+    std::vector<cluster::StagedChange> staged_;
+    std::vector<cluster::StagedChange> changes_;
+    bool whole_ = true;       // false: another node has a part of this dry run
+    IfRevisions conditions_;  // of connectors
     std::unique_ptr<ConnectorSwitch> connectors_;
     std::vector<ConnectorSwitch::Entry> planned_;
     std::vector<ConnectorEntry> definitions_;

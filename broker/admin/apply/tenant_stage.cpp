@@ -74,14 +74,6 @@ std::optional<mqtt::TenantRecord> mark_of(const std::optional<mqtt::TenantRecord
     return kept;
 }
 
-grpc::Status check_stored(const mqtt::TenantRecord& stored, const mqtt::TenantRecord& wanted) {
-    if (stored.active() && stored.prefix == wanted.prefix) return grpc::Status::OK;
-    return {grpc::StatusCode::FAILED_PRECONDITION,
-            stored.active() ? fmt::format("the prefix of tenant {} cannot change; it is {}",
-                                          stored.name, stored.prefix)
-                            : fmt::format("tenant {} is being removed", stored.name)};
-}
-
 // A tombstone that a new tenant replaces is forgotten first, so that the tenant's owner stays.
 void stage_new_tenants(const cluster::UserTable& records,
                        const std::vector<mqtt::TenantRecord>& tenants,
@@ -111,11 +103,15 @@ grpc::Status stage_tenants(const AdminTarget& target, const v1::ApplyStageReques
         mqtt::TenantRecord wanted;
         grpc::Status status = requested_tenant(target, each, mark_of(stored), wanted);
         if (!status.ok()) return status;
+        builder.require(cluster::RecordKind::User, mqtt::tenant_key(wanted.name),
+                        if_revision_of(each));
         if (!stored) {
             fresh.push_back(std::move(wanted));
             continue;
         }
-        if (status = check_stored(*stored, wanted); !status.ok()) return status;
+        if (!stored->active())
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    fmt::format("tenant {} is being removed", stored->name)};
         builder.add({cluster::RecordKind::User, mqtt::tenant_key(wanted.name),
                      mqtt::tenant_text(*stored), mqtt::tenant_text(wanted)});
         if (!each.has_open() && wanted.access == mqtt::TenantAccess::Open)

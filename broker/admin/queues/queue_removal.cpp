@@ -43,11 +43,14 @@ void discard_queue(const AdminTarget& target, const QueueSurvey& survey,
 }
 
 grpc::Status define_again(const AdminTarget& target, std::span<const cluster::QueueRecord> queues) {
-    for (const cluster::QueueRecord& each : queues) {
-        grpc::Status written = change_status(
-            "queue", each.name, target.definitions.change_records({{each.key(), each.text()}}));
-        if (!written.ok()) return written;
-    }
+    grpc::Status written = target.definitions.write(false, [queues](cluster::ChangeList& list) {
+        for (const cluster::QueueRecord& each : queues) {
+            if (!list.read().users->contains(each.key()))
+                list.put(cluster::RecordKind::User, each.key(), each.text());
+        }
+        return grpc::Status::OK;
+    });
+    if (!written.ok()) return written;
     return {grpc::StatusCode::FAILED_PRECONDITION,
             fmt::format("queue {} got messages while it was being deleted, so it stays; deleting "
                         "them needs --delete-data",

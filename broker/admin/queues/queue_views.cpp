@@ -153,17 +153,6 @@ Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
     return record;
 }
 
-Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenants) {
-    const Tenant* const owner = tenants != nullptr ? tenants->owner_of(record.filter) : nullptr;
-    if (owner == nullptr || !record.settings.skips_tenants()) return {};
-    return Error{
-        ErrorCode::InvalidArgument,
-        fmt::format("queue {} would store nothing, because all its topics belong to tenant "
-                    "{}; give it --cross-tenant (cross_tenant: true), or declare it with "
-                    "--tenant and that tenant's own filter",
-                    record.name, owner->record.name)};
-}
-
 std::string reach_warning(const cluster::QueueRecord& record, const TenantTable* tenants) {
     if (tenants == nullptr || record.settings.cross_tenant != cluster::CrossTenant::NotAsked)
         return {};

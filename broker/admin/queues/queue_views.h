@@ -25,7 +25,6 @@ namespace quorate::broker {
 class TenantTable;
 
 // Each shard walks all of them at each change, and one answer between nodes lists them.
-inline constexpr std::size_t kDeclaredQueuesMax = 2000;
 
 // The name of a delayed message or a command for administrators, and a place in their lists.
 struct WaitingId {
@@ -46,9 +45,6 @@ struct WaitingId {
 [[nodiscard]] Result<cluster::QueueRecord> wanted_queue(
     const AdminTarget& target, const v1::DeclaredQueuePutRequest& request,
     const mqtt::TenantRecord* tenant, const std::optional<cluster::QueueRecord>& base);
-// Refuses a queue that would store nothing, because its filter lies in a tenant. `tenants` may be
-// null.
-[[nodiscard]] Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenants);
 // Says that the queue passes over a tenant's topics that its filter matches, unless its definition
 // asks for that. Empty: there is nothing to say.
 [[nodiscard]] std::string reach_warning(const cluster::QueueRecord& record,

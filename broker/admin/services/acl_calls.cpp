@@ -16,6 +16,8 @@
 namespace quorate::broker {
 namespace {
 
+constexpr auto kLists = cluster::RecordKind::Rules;
+
 v1::RulesTrialQuestion trial_of(bool dry_run) {
     v1::RulesTrialQuestion trial;
     trial.set_rights(dry_run);
@@ -37,20 +39,23 @@ grpc::Status no_such_list(const AdminTarget& target, const std::string& name) {
 }  // namespace
 
 grpc::Status AclCalls::list(const v1::AclListRequest& /*request*/, v1::AclListReply& reply) const {
-    for (const auto& [name, text] : target_.definitions.rules()) {
+    const cluster::BrokerRecords records = target_.definitions.records();
+    if (records.rules == nullptr) return grpc::Status::OK;
+    for (const auto& [name, text] : *records.rules) {
         v1::AclSummary& list = *reply.add_lists();
         list.set_name(name);
         list.set_bytes(static_cast<uint32_t>(text.size()));
-        list.set_owner(target_.definitions.owner_of(cluster::RecordKind::Rules, name));
+        list.set_owner(owner_of(records, kLists, name));
+        list.set_revision(records.revision_of(kLists, name));
     }
     return grpc::Status::OK;
 }
 
 grpc::Status AclCalls::get(const v1::AclGetRequest& request, v1::AclGetReply& reply) const {
-    const cluster::MetaRules rules = target_.definitions.rules();
-    const auto found = rules.find(request.name());
-    if (found == rules.end()) return no_such_list(target_, request.name());
-    reply.set_text(found->second);
+    const cluster::BrokerRecords records = target_.definitions.records();
+    reply.set_text(std::string(records.text_of(kLists, request.name())));
+    if (reply.text().empty()) return no_such_list(target_, request.name());
+    reply.set_revision(records.revision_of(kLists, request.name()));
     return grpc::Status::OK;
 }
 
@@ -69,10 +74,14 @@ grpc::Status AclCalls::put(const grpc::ServerContext& context, const v1::AclPutR
     AdminChange& audited = AdminCall::of(context).change;
     audited = {rules_now(request.name()), request.text()};
     reply.set_created(audited.before == "none" && !request.dry_run());
-    RulesChanges changes;
-    const grpc::Status valid = check(request.name(), request.text(), nullptr, changes, reply);
-    if (valid.ok()) check_joined(changes, reply);
-    return valid.ok() ? change(changes, trial_of(request.dry_run()), reply) : valid;
+    Wanted wanted{if_revisions_of(request, request.name())};
+    grpc::Status status = check(request.name(), request.text(), nullptr, wanted, reply);
+    if (!status.ok()) return status;
+    check_joined(wanted.lists, reply);
+    status = change(wanted, trial_of(request.dry_run()), reply);
+    reply.set_revision((*reply.mutable_revisions())[request.name()]);
+    reply.clear_revisions();
+    return status;
 }
 
 grpc::Status AclCalls::remove(const grpc::ServerContext& context,
@@ -82,6 +91,10 @@ grpc::Status AclCalls::remove(const grpc::ServerContext& context,
     v1::RulesTrialQuestion trial = trial_of(request.dry_run());
     trial.set_open(request.open());
     if (is_closed_without_lists(target_)) {
+        if (grpc::Status held = target_.definitions.require(
+                request.dry_run(), kLists, request.name(), if_revision_of(request));
+            !held.ok())
+            return held;
         if (!request.open()) return no_such_list(target_, request.name());
         audited = {"closed without a list", "open"};
         return reopen(trial, reply);
@@ -91,7 +104,7 @@ grpc::Status AclCalls::remove(const grpc::ServerContext& context,
                             "expected the name of a list; only a cluster that is closed "
                             "without any list needs none");
     if (request.open()) audited.after += ", and open if it was the last";
-    return change({{request.name(), ""}}, trial, reply);
+    return change({if_revisions_of(request, request.name()), {{request.name(), ""}}}, trial, reply);
 }
 
 grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclApplyRequest& request,
@@ -99,8 +112,9 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
     AdminCall& call = AdminCall::of(context);
     std::map<std::string, AdminChange> audited;
     const auto act = [&] {
-        RulesChanges changes;
-        if (grpc::Status valid = check(request, changes, reply); !valid.ok()) return valid;
+        Wanted wanted{{request.if_revisions().begin(), request.if_revisions().end()}};
+        const RulesChanges& changes = wanted.lists;
+        if (grpc::Status valid = check(request, wanted, reply); !valid.ok()) return valid;
         for (const auto& [name, text] : changes) {
             call.on += (call.on.empty() ? "" : ",") + name;
             audited[name] = {rules_now(name), text.empty() ? "none" : text};
@@ -112,10 +126,10 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
             for (auto& tenant : *trial.mutable_context()->mutable_tenants())
                 tenant.second.clear();
         }
-        if (!changes.empty()) return change(changes, trial, reply);
+        if (!changes.empty()) return change(wanted, trial, reply);
         if (trial.context().ByteSizeLong() > 0)
             try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
-        return grpc::Status::OK;
+        return write(wanted, trial, reply);
     };
     grpc::Status status = act();
     if (!status.ok() || request.dry_run()) return status;
@@ -125,21 +139,25 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
     return status;
 }
 
-grpc::Status AclCalls::check(const v1::AclApplyRequest& request, RulesChanges& changes,
+grpc::Status AclCalls::check(const v1::AclApplyRequest& request, Wanted& wanted,
                              v1::AclReply& reply) const {
+    RulesChanges& changes = wanted.lists;
     for (const std::string& name : request.remove())
         changes[name] = "";
     // Only a dry run may count on tenants that are yet to be created.
     const v1::AclContext& context =
         request.dry_run() ? request.context() : v1::AclContext::default_instance();
     for (const auto& list : request.put()) {
-        if (grpc::Status valid = check(list.first, list.second, &context, changes, reply);
+        if (grpc::Status valid = check(list.first, list.second, &context, wanted, reply);
             !valid.ok())
             return valid;
     }
     if (!request.put().empty()) check_joined(changes, reply);
+    const cluster::BrokerRecords records = target_.definitions.records();
     for (const auto& list : request.put()) {
-        if (changes.at(list.first) == rules_now(list.first)) changes.erase(list.first);
+        if (changes.at(list.first) != records.text_of(kLists, list.first)) continue;
+        changes.erase(list.first);
+        (*reply.mutable_revisions())[list.first] = records.revision_of(kLists, list.first);
     }
     reply.mutable_changed()->insert(changes.begin(), changes.end());
     return grpc::Status::OK;
@@ -151,25 +169,25 @@ void AclCalls::check_joined(const RulesChanges& changes, v1::AclReply& reply) co
 }
 
 std::string AclCalls::rules_now(const std::string& name) const {
-    const cluster::MetaRules rules = target_.definitions.rules();
-    const auto found = rules.find(name);
-    return found == rules.end() ? "none" : found->second;
+    const std::string text(target_.definitions.records().text_of(kLists, name));
+    return text.empty() ? "none" : text;
 }
 
 grpc::Status AclCalls::check(const std::string& name, const std::string& text,
-                             const v1::AclContext* context, RulesChanges& changes,
+                             const v1::AclContext* context, Wanted& wanted,
                              v1::AclReply& reply) const {
     Result<CheckedRules> checked = target_.access.check_rules(name, text);
     if (!checked.ok()) return status_of(checked.error());
     // An empty text would remove the list.
     if (checked->text.empty()) return change_status("ACL", name, cluster::MetaCode::Invalid);
     if (context == nullptr || checked->text != rules_now(name)) {
-        const Status meant =
-            check_meaning(target_, name, *checked,
-                          context != nullptr ? *context : v1::AclContext::default_instance());
-        if (!meant.ok()) return status_of(meant.error());
+        const v1::AclContext& around =
+            context != nullptr ? *context : v1::AclContext::default_instance();
+        if (const Status meant = check_meaning(target_, name, *checked, around); !meant.ok())
+            return status_of(meant.error());
+        wanted.tenants[name] = named_tenants(*checked, around);
     }
-    changes[name] = std::move(checked->text);
+    wanted.lists[name] = std::move(checked->text);
     for (const std::string& warning : checked->warnings)
         reply.add_warnings(warning);
     return grpc::Status::OK;
@@ -183,20 +201,45 @@ grpc::Status AclCalls::reopen(const v1::RulesTrialQuestion& trial, v1::AclReply&
         reply.add_opens(
             "every topic for all clients, unless an ACL file, a token or the auth hook limits "
             "them");
-    if (trial.rights()) return grpc::Status::OK;
-    grpc::Status status = change_status(
-        "ACL", "",
-        target_.definitions.change_records({{kAclRemovedKey, "1"}, {kAclClosedKey, std::nullopt}}));
-    if (status.ok() && reply.opens_all_topics())
+    grpc::Status status = target_.definitions.write(trial.rights(), [](cluster::ChangeList& list) {
+        list.put(cluster::RecordKind::User, kAclRemovedKey, "1");
+        list.put(cluster::RecordKind::User, kAclClosedKey, "");
+        return grpc::Status::OK;
+    });
+    if (status.ok() && !trial.rights() && reply.opens_all_topics())
         log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},
                   {{"list", ""}});
     return status;
 }
 
-grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQuestion& trial,
+grpc::Status AclCalls::write(const Wanted& wanted, const v1::RulesTrialQuestion& trial,
+                             v1::AclReply& reply) const {
+    const auto plan = [&](cluster::ChangeList& list) {
+        for (const auto& [name, revision] : wanted.if_revisions)
+            list.require(kLists, name, revision);
+        for (const auto& [name, text] : wanted.lists) {
+            if (wanted.lists.size() == 1 && text.empty() &&
+                list.read().text_of(kLists, name).empty())
+                return not_found("ACL", name);
+            const auto named = wanted.tenants.find(name);
+            list.put(kLists, name, text,
+                     named != wanted.tenants.end() ? named->second : std::string_view());
+        }
+        if (trial.rights() || wanted.lists.empty()) return grpc::Status::OK;
+        return change_status(prepare_rules_change(target_, wanted.lists, trial.open(), log_));
+    };
+    cluster::NewRevisions revisions;
+    grpc::Status status = target_.definitions.write(trial.rights(), plan, &revisions);
+    for (const auto& [name, revision] : revisions) {
+        if (revision != 0) (*reply.mutable_revisions())[name] = revision;
+    }
+    return status;
+}
+
+grpc::Status AclCalls::change(const Wanted& wanted, const v1::RulesTrialQuestion& trial,
                               v1::AclReply& reply) const {
+    const RulesChanges& changes = wanted.lists;
     const std::string& name = changes.begin()->first;
-    const bool dry_run = trial.rights();
     const bool none_left = leaves_no_list(target_.definitions.rules(), changes);
     const bool opens =
         none_left && (trial.open() || !target_.membership.has(cluster::Feature::ClosedRights));
@@ -215,13 +258,8 @@ grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQ
     }
     for (const std::string& line : target_.access.opened_by_lists(changes, opens))
         reply.add_opens(line);
-    if (dry_run) return change_status("ACL", name, target_.definitions.change_rules(changes, true));
-    if (const Status ready = prepare_rules_change(target_, changes, trial.open(), log_);
-        !ready.ok())
-        return status_of(ready.error());
-    grpc::Status status =
-        change_status("ACL", name, target_.definitions.change_rules(changes, false));
-    if (!status.ok()) return status;
+    grpc::Status status = write(wanted, trial, reply);
+    if (!status.ok() || trial.rights()) return status;
     if (reply.opens_all_topics())
         log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},
                   {{"list", name}});

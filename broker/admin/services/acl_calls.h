@@ -41,22 +41,29 @@ class AclCalls {
                                     v1::AclTestReply& reply) const;
 
   private:
+    struct Wanted {
+        IfRevisions if_revisions;
+        RulesChanges lists{};
+        std::map<std::string, std::string> tenants{};  // by list; see named_tenants()
+    };
+
     [[nodiscard]] std::string rules_now(const std::string& name) const;
     // Adds the list as it is to be stored. `context` is null unless the request is an apply.
     [[nodiscard]] grpc::Status check(const std::string& name, const std::string& text,
-                                     const v1::AclContext* context, RulesChanges& changes,
+                                     const v1::AclContext* context, Wanted& wanted,
                                      v1::AclReply& reply) const;
     // Adds the lists that the request changes.
-    [[nodiscard]] grpc::Status check(const v1::AclApplyRequest& request, RulesChanges& changes,
+    [[nodiscard]] grpc::Status check(const v1::AclApplyRequest& request, Wanted& wanted,
                                      v1::AclReply& reply) const;
     void check_joined(const RulesChanges& changes, v1::AclReply& reply) const;
     // In these two, `trial.rights()` says that it is a dry run. The first opens a cluster that has
     // stayed closed without a list.
     [[nodiscard]] grpc::Status reopen(const v1::RulesTrialQuestion& trial,
                                       v1::AclReply& reply) const;
-    [[nodiscard]] grpc::Status change(const RulesChanges& changes,
-                                      const v1::RulesTrialQuestion& trial,
+    [[nodiscard]] grpc::Status change(const Wanted& wanted, const v1::RulesTrialQuestion& trial,
                                       v1::AclReply& reply) const;
+    [[nodiscard]] grpc::Status write(const Wanted& wanted, const v1::RulesTrialQuestion& trial,
+                                     v1::AclReply& reply) const;
 
     const AdminTarget& target_;
     const Log log_;

@@ -11,7 +11,7 @@
 #include "broker/admin/apply/tenant_stage.h"
 #include "broker/admin/queues/queue_removal.h"
 #include "broker/admin/rules_write.h"
-#include "proto/base/user_line.h"
+#include "broker/admin/services/user_calls.h"
 
 namespace quorate::broker {
 namespace {
@@ -57,7 +57,7 @@ class ApplyService final : public v1::Apply::Service {
         // After the comparison, which another switch would have made wrong.
         if (status.ok() &&
             target_.definitions.records().staging->switched() != request->stage().base())
-            status = stage_status(cluster::MetaCode::Stale);
+            status = stage_overtaken();
         return status.ok() ? builder.send() : status;
     }
 
@@ -93,21 +93,16 @@ class ApplyService final : public v1::Apply::Service {
     [[nodiscard]] grpc::Status add_users(const v1::UserImportRequest& request,
                                          StageBuilder& builder, v1::ApplyReply& reply) const {
         v1::Stage& stage = *reply.mutable_stage();
+        for (const auto& [name, revision] :
+             IfRevisions(request.if_revisions().begin(), request.if_revisions().end()))
+            builder.require(cluster::RecordKind::User, name, revision);
         if (request.lines().empty() && request.remove().empty()) return grpc::Status::OK;
         if (!target_.definitions.has_cluster_users())
             return {grpc::StatusCode::FAILED_PRECONDITION,
                     "cluster users are disabled on this node; see auth.cluster_users"};
         UserBatch batch{{}, request.file().substr(0, 512), true, stage.users_created(), true};
-        for (const v1::UserImportRequest::Line& each : request.lines()) {
-            const TextLine line{batch.file, each.number(), each.text()};
-            std::optional<UserLine> user = split_user_line(line);
-            if (!user) return status_of(line.error("expected name:HASH or name:HASH:group,group"));
-            batch.orders.push_back(
-                {std::move(user->name), std::move(user->entry), false, each.number()});
-        }
-        for (const std::string& name : request.remove())
-            batch.orders.push_back({name, std::nullopt});
-        grpc::Status valid = change_status("user", "", target_.definitions.change_users(batch));
+        grpc::Status valid = read_orders(request, batch);
+        if (valid.ok()) valid = change_status(target_.definitions.change_users(batch));
         if (!valid.ok()) return valid;
         for (const std::string& line :
              opened_by_users(target_, *target_.definitions.users(), batch.orders))
@@ -123,6 +118,9 @@ class ApplyService final : public v1::Apply::Service {
 
     [[nodiscard]] grpc::Status add_lists(const v1::AclApplyRequest& request, StageBuilder& builder,
                                          v1::ApplyReply& reply) const {
+        for (const auto& [name, revision] :
+             IfRevisions(request.if_revisions().begin(), request.if_revisions().end()))
+            builder.require(cluster::RecordKind::Rules, name, revision);
         if (request.put().empty() && request.remove().empty()) return grpc::Status::OK;
         cluster::MetaRules stored = target_.definitions.rules();
         RulesChanges changes;
@@ -137,7 +135,8 @@ class ApplyService final : public v1::Apply::Service {
             if (!checked.ok()) return status_of(checked.error());
             if (checked->text.empty())
                 return change_status("ACL", name, cluster::MetaCode::Invalid);
-            builder.add({cluster::RecordKind::Rules, name, stored[name], checked->text});
+            builder.add({cluster::RecordKind::Rules, name, stored[name], checked->text, false,
+                         named_tenants(*checked, v1::AclContext::default_instance())});
             if (checked->text != stored[name]) changes[name] = checked->text;
         }
         if (changes.empty()) return grpc::Status::OK;

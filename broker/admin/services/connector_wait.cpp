@@ -42,8 +42,18 @@ grpc::Status joined_failure(const std::vector<grpc::Status>& failures,
 
 grpc::Status connector_refusal(Error error) {
     error.message.resize(std::min(error.message.size(), kConnectorErrorBytesMax));
-    if (error.code != ErrorCode::LimitExceeded) return status_of(error);
-    return {grpc::StatusCode::FAILED_PRECONDITION, error.message};
+    return change_status(error);
+}
+
+Result<IfRevisions> conditions_of(const v1::ConnectorPutRequest& request,
+                                  const std::vector<ConnectorEntry>& defined) {
+    IfRevisions conditions(request.if_revisions().begin(), request.if_revisions().end());
+    if (!request.has_if_revision()) return conditions;
+    if (defined.size() != 1 || !conditions.empty())
+        return Error{
+            ErrorCode::InvalidArgument,
+            "`if_revision` is for a file with one connector; use `if_revisions` alone for several"};
+    return if_revisions_of(request, defined.front().name);
 }
 
 std::string source_name(const std::string& file) {

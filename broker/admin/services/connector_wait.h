@@ -17,6 +17,9 @@
 namespace quorate::broker {
 
 [[nodiscard]] grpc::Status connector_refusal(Error error);
+// `defined`: by the texts of the request.
+[[nodiscard]] Result<IfRevisions> conditions_of(const v1::ConnectorPutRequest& request,
+                                                const std::vector<ConnectorEntry>& defined);
 [[nodiscard]] std::string source_name(const std::string& file);
 [[nodiscard]] Result<std::string> joined_text(const ConnectorTarget& store,
                                               const v1::ConnectorPutRequest& request);

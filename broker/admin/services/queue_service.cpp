@@ -11,7 +11,6 @@
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/tenants/tenant_table.h"
-#include "proto/base/hash.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/topic.h"
 
@@ -19,6 +18,8 @@ namespace quorate::broker {
 namespace {
 
 using cluster::QueueRecord;
+
+constexpr auto kQueues = cluster::RecordKind::User;
 
 grpc::Status queue_conflict(const std::string& text) {
     return {grpc::StatusCode::FAILED_PRECONDITION, text};
@@ -44,19 +45,20 @@ class QueueService final : public v1::Queues::Service {
 
     grpc::Status DeclaredQueueList(Context*, const v1::DeclaredQueueListRequest* request,
                                    v1::DeclaredQueueListReply* reply) override {
-        const auto table = cluster::QueueTable::read(*target_.definitions.users());
+        const cluster::BrokerRecords records = target_.definitions.records();
+        const auto table = cluster::QueueTable::read(*records.users);
         if (table->all().empty()) return grpc::Status::OK;
         const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
         for (const QueueRecord& each : table->all()) {
             if (request->tenant().empty() ||
                 mqtt::tenant_of_share_name(each.name) == request->tenant())
-                survey.describe(each, *reply->add_queues());
+                describe(survey, records, each, *reply->add_queues());
         }
         *reply->mutable_missing() = survey.missing();
         return grpc::Status::OK;
     }
     grpc::Status DeclaredQueueShow(Context*, const Named* request, Reply* reply) override {
-        return with_queue(*request, *reply,
+        return with_queue(target_.definitions.records(), *request, *reply,
                           [](const auto&, const auto&) { return grpc::Status::OK; });
     }
     grpc::Status DeclaredQueueCreate(Context* context, const Put* request, Reply* reply) override {
@@ -68,31 +70,15 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status DeclaredQueueDelete(Context* context, const Named* request,
                                      Reply* reply) override {
         AdminChange& audited = AdminCall::of(*context).change;
-        const auto remove = [&](const QueueRecord& record, const QueueSurvey& survey) {
-            if (grpc::Status held = survey.check_empty(record);
-                !held.ok() && !request->delete_data())
-                return held;
-            audited = {fmt::format("{}; {} queued, {} dead", audited_queue(record),
-                                   reply->queue().queued(), reply->queue().dead_letters()),
-                       "none"};
-            if (request->dry_run()) return grpc::Status::OK;
-            const grpc::Status written =
-                change_status("queue", record.name,
-                              target_.definitions.change_records({{record.key(), std::nullopt}}));
-            if (!written.ok()) return written;
-            return finish_queue_removal(target_, *context, {&record, 1}, request->delete_data());
-        };
-        const bool defined =
-            stored_queue(*target_.definitions.users(), name_of(*request)).has_value();
-        if (defined || !request->delete_data()) return with_queue(*request, *reply, remove);
-        // A restore, or a deletion that was cut off, can leave messages without a definition.
-        const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
-        const auto left = survey.undefined(name_of(*request));
-        if (!left) return not_found("queue", request->name());
-        survey.describe(*left, *reply->mutable_queue());
-        audited = {fmt::format("no definition; {} queued", reply->queue().queued()), "none"};
-        return request->dry_run() ? grpc::Status::OK
-                                  : finish_queue_removal(target_, *context, {&*left, 1}, true);
+        std::optional<QueueRecord> removed;
+        const grpc::Status written =
+            target_.definitions.write(request->dry_run(), [&](cluster::ChangeList& list) {
+                reply->Clear();
+                list.require(kQueues, key_of(*request), if_revision_of(*request));
+                return remove(*request, list, *reply, audited, removed);
+            });
+        if (!written.ok() || request->dry_run()) return written;
+        return finish_queue_removal(target_, *context, {&*removed, 1}, request->delete_data());
     }
     grpc::Status DeclaredQueueRedrive(Context* context, const Named* request,
                                       Reply* reply) override {
@@ -130,14 +116,46 @@ class QueueService final : public v1::Queues::Service {
         return stored_queue_name(request.name(), request.tenant());
     }
 
+    static std::string key_of(const auto& request) {
+        return std::string(cluster::kQueueKeyPrefix) + name_of(request);
+    }
+
+    static void describe(const QueueSurvey& survey, const cluster::BrokerRecords& records,
+                         const QueueRecord& record, v1::DeclaredQueue& out) {
+        survey.describe(record, out);
+        out.set_revision(records.revision_of(kQueues, record.key()));
+    }
+
     template <typename Act>
-    grpc::Status with_queue(const Named& request, Reply& reply, const Act& act) const {
-        const auto record = stored_queue(*target_.definitions.users(), name_of(request));
+    grpc::Status with_queue(const cluster::BrokerRecords& records, const Named& request,
+                            Reply& reply, const Act& act) const {
+        const auto record = stored_queue(*records.users, name_of(request));
         if (!record) return not_found("queue", request.name());
         const QueueSurvey survey(target_, {&*record, 1}, QueueSurvey::Shards::All);
-        survey.describe(*record, *reply.mutable_queue());
+        describe(survey, records, *record, *reply.mutable_queue());
         *reply.mutable_missing() = survey.missing();
         return act(*record, survey);
+    }
+
+    grpc::Status remove(const Named& request, cluster::ChangeList& list, Reply& reply,
+                        AdminChange& audited, std::optional<QueueRecord>& removed) const {
+        const auto undefine = [&](const QueueRecord& record, const QueueSurvey& survey) {
+            audited = {fmt::format("{}; {} queued, {} dead", audited_queue(record),
+                                   reply.queue().queued(), reply.queue().dead_letters()),
+                       "none"};
+            list.put(kQueues, record.key(), "");
+            removed = record;
+            return request.delete_data() ? grpc::Status::OK : survey.check_empty(record);
+        };
+        if (list.read().users->contains(key_of(request)) || !request.delete_data())
+            return with_queue(list.read(), request, reply, undefine);
+        // A restore, or a deletion that was cut off, can leave messages without a definition.
+        const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
+        removed = survey.undefined(name_of(request));
+        if (!removed) return not_found("queue", request.name());
+        survey.describe(*removed, *reply.mutable_queue());
+        audited = {fmt::format("no definition; {} queued", reply.queue().queued()), "none"};
+        return grpc::Status::OK;
     }
 
     // Until its shards obey `record`, which then fills `described`.
@@ -152,25 +170,40 @@ class QueueService final : public v1::Queues::Service {
     }
 
     grpc::Status put(const Context& context, const Put& request, Reply& reply, bool creates) const {
-        AdminChange& audited = AdminCall::of(context).change;
-        const auto records = target_.definitions.users();
+        cluster::NewRevisions revisions;
+        QueueRecord wanted;
+        const auto plan = [&](cluster::ChangeList& list) {
+            reply.Clear();
+            list.require(kQueues, key_of(request), if_revision_of(request));
+            grpc::Status valid =
+                define(request, creates, list, reply, AdminCall::of(context).change);
+            if (valid.ok())
+                wanted = QueueRecord::parse(key_of(request), list.changes().back().text)
+                             .value_or(wanted);
+            return valid;
+        };
+        grpc::Status status = target_.definitions.write(request.dry_run(), plan, &revisions);
+        if (!status.ok()) return status;
+        reply.set_created(creates && !request.dry_run());
+        if (!request.dry_run()) status = await_shards(context, wanted, *reply.mutable_queue());
+        reply.mutable_queue()->set_revision(revisions[wanted.key()]);
+        return status;
+    }
+
+    grpc::Status define(const Put& request, bool creates, cluster::ChangeList& list, Reply& reply,
+                        AdminChange& audited) const {
+        const auto& records = list.read().users;
         const auto stored = stored_queue(*records, name_of(request));
         if (!creates && !stored) return not_found("queue", request.name());
         if (creates && stored)
             return queue_conflict(fmt::format(
                 "queue {} exists; `quoratectl queue set` changes its settings", request.name()));
-        if (creates && cluster::QueueTable::read(*records)->all().size() >= kDeclaredQueuesMax)
-            return queue_conflict("the cluster has its limit of 2,000 declared queues");
         const auto tenant = stored_tenant(*records, request.tenant());
         const Result<QueueRecord> wanted =
             wanted_queue(target_, request, tenant ? &*tenant : nullptr, stored);
         if (!wanted.ok()) return status_of(wanted.error());
-        if (stored && stored->filter != wanted->filter)
-            return queue_conflict("the filter of a queue cannot change; create another queue");
         if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
             const auto tenants = TenantTable::read(*records);
-            if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
-                return status_of(reach.error());
             if (std::string text = reach_warning(*wanted, tenants.get()); !text.empty())
                 reply.add_warnings(std::move(text));
         }
@@ -191,23 +224,8 @@ class QueueService final : public v1::Queues::Service {
                 count));
         survey.describe(*wanted, *reply.mutable_queue());
         audited = {audited_queue(stored), audited_queue(*wanted)};
-        if (request.dry_run()) return grpc::Status::OK;
-        const grpc::Status written = write(stored, *wanted);
-        reply.set_created(creates);
-        return written.ok() ? await_shards(context, *wanted, *reply.mutable_queue()) : written;
-    }
-
-    // Unless somebody has changed it since it was read. `meta` itself refuses a second creation
-    // with another filter.
-    [[nodiscard]] grpc::Status write(const std::optional<QueueRecord>& before,
-                                     const QueueRecord& after) const {
-        const Result<cluster::MetaCode> code =
-            before ? target_.definitions.replace_record(
-                         {after.key(), after.text(), hash64(before->text())})
-                   : target_.definitions.change_records({{after.key(), after.text()}});
-        if (code.ok() && (*code == cluster::MetaCode::Stale || *code == cluster::MetaCode::Exists))
-            return {grpc::StatusCode::ABORTED, "the queue was changed at the same time; try again"};
-        return change_status("queue", after.name, code);
+        list.put(kQueues, wanted->key(), wanted->text());
+        return grpc::Status::OK;
     }
 
     grpc::Status take_dead_letters(const Context& context, const Named& request, Reply& reply,
@@ -239,7 +257,9 @@ class QueueService final : public v1::Queues::Service {
                             "only some dead letters were taken; repeat the command"};
             }
         };
-        return with_queue(request, reply, take);
+        const grpc::Status held = target_.definitions.require(
+            request.dry_run(), kQueues, key_of(request), if_revision_of(request));
+        return held.ok() ? with_queue(target_.definitions.records(), request, reply, take) : held;
     }
 
     // Makes the filter one of stored topics, and says where the walk begins.

@@ -1,7 +1,6 @@
 #include "broker/admin/services/tenant_service.h"
 
 #include <algorithm>
-#include <deque>
 
 #include <quorate/v1/tenants.grpc.pb.h>
 
@@ -14,7 +13,6 @@
 #include "broker/admin/tenants/tenant_sweep.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "proto/base/ascii.h"
-#include "proto/base/hash.h"
 
 namespace quorate::broker {
 namespace {
@@ -36,6 +34,10 @@ grpc::Status no_tombstone(const std::string& name) {
     return not_found("removed tenant", name);
 }
 
+void put_tenant(cluster::ChangeList& list, const mqtt::TenantRecord& tenant) {
+    list.put(cluster::RecordKind::User, mqtt::tenant_key(tenant.name), mqtt::tenant_text(tenant));
+}
+
 TenantCaller tenant_caller(const grpc::ServerContext& context, bool dry_run) {
     return {dry_run, [&context] { return !context.IsCancelled(); }};
 }
@@ -55,7 +57,8 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status TenantList(grpc::ServerContext*, const v1::TenantListRequest* request,
                             v1::TenantListReply* reply) override {
-        const auto tenants = TenantTable::read(*target_.definitions.users());
+        const cluster::BrokerRecords records = target_.definitions.records();
+        const auto tenants = TenantTable::read(*records.users);
         if (tenants == nullptr) return grpc::Status::OK;
         const auto report = target_.data.tenant_report();
         const std::string wanted = lower_case(request->text());
@@ -70,7 +73,7 @@ class TenantService final : public v1::Tenants::Service {
                 reply->set_next(reply->tenants().rbegin()->name());
                 break;
             }
-            describe(each.record, *report, *reply->add_tenants());
+            describe(records, each.record, *report, *reply->add_tenants());
         }
         name_uncounted(*report, *reply);
         return grpc::Status::OK;
@@ -78,13 +81,13 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status TenantShow(grpc::ServerContext*, const v1::TenantShowRequest* request,
                             v1::TenantReply* reply) override {
-        const auto stored = request->removed()
-                                ? tombstone(request->name())
-                                : stored_tenant(*target_.definitions.users(), request->name());
+        const cluster::BrokerRecords records = target_.definitions.records();
+        const auto stored = request->removed() ? tombstone(*records.users, request->name())
+                                               : stored_tenant(*records.users, request->name());
         if (!stored && request->removed()) return no_tombstone(request->name());
         if (!stored) return not_found("tenant", request->name());
         const auto report = target_.data.tenant_report();
-        describe(*stored, *report, *reply->mutable_tenant());
+        describe(records, *stored, *report, *reply->mutable_tenant());
         name_uncounted(*report, *reply);
         if (stored->active()) return grpc::Status::OK;
         const Result<TenantFindings> found = holdings_of(*stored, *reply);
@@ -95,19 +98,35 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantCreate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
                               v1::TenantReply* reply) override {
         AdminChange& audited = AdminCall::of(*context).change;
-        return create(*context, *request, *reply, audited);
+        grpc::Status status = write(*request, *reply, [&](cluster::ChangeList& list) {
+            return create(*context, *request, list, *reply, audited);
+        });
+        reply->set_created(!request->dry_run());
+        return status;
     }
 
     grpc::Status TenantUpdate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
                               v1::TenantReply* reply) override {
         AdminChange& audited = AdminCall::of(*context).change;
-        return update(*request, *reply, audited);
+        return write(*request, *reply, [&](cluster::ChangeList& list) {
+            return update(*request, list, *reply, audited);
+        });
     }
 
     grpc::Status TenantRemove(grpc::ServerContext* context, const v1::TenantRemoveRequest* request,
                               v1::TenantReply* reply) override {
         AdminChange& audited = AdminCall::of(*context).change;
-        return remove(*context, *request, *reply, audited);
+        bool closes = false;
+        const grpc::Status begun = write(*request, *reply, [&](cluster::ChangeList& list) {
+            return remove(*request, list, *reply, audited, closes);
+        });
+        if (!begun.ok() || request->dry_run()) return begun;
+        const cluster::BrokerRecords records = await_removal(*context, request->name());
+        const auto left = stored_tenant(*records.users, request->name());
+        if (left && left->active() && closes) return stays(*left);
+        reply->clear_tenant();
+        if (left) describe(records, *left, *target_.data.tenant_report(), *reply->mutable_tenant());
+        return grpc::Status::OK;
     }
 
     grpc::Status TenantPurge(grpc::ServerContext* context,
@@ -121,20 +140,24 @@ class TenantService final : public v1::Tenants::Service {
                               const v1::TenantTombstoneRequest* request,
                               v1::TenantReply* /*reply*/) override {
         AdminChange& audited = AdminCall::of(*context).change;
-        return forget(*context, *request, audited);
+        return target_.definitions.write(request->dry_run(), [&](cluster::ChangeList& list) {
+            return forget(*context, *request, list, audited);
+        });
     }
 
   private:
-    [[nodiscard]] std::optional<mqtt::TenantRecord> tombstone(const std::string& name) const {
-        const auto stored = tenant_or_tombstone(*target_.definitions.users(), name);
+    [[nodiscard]] static std::optional<mqtt::TenantRecord> tombstone(
+        const cluster::UserTable& records, const std::string& name) {
+        const auto stored = tenant_or_tombstone(records, name);
         return stored && stored->removed ? stored : std::nullopt;
     }
 
-    void describe(const mqtt::TenantRecord& record, const TenantReport& report,
-                  v1::Tenant& out) const {
+    static void describe(const cluster::BrokerRecords& records, const mqtt::TenantRecord& record,
+                         const TenantReport& report, v1::Tenant& out) {
         describe_tenant(record, report.use_of(record.name), out);
-        out.set_owner(
-            target_.definitions.owner_of(cluster::RecordKind::User, mqtt::tenant_key(record.name)));
+        const std::string key = mqtt::tenant_key(record.name);
+        out.set_owner(owner_of(records, cluster::RecordKind::User, key));
+        out.set_revision(records.revision_of(cluster::RecordKind::User, key));
     }
 
     Result<TenantFindings> holdings_of(const mqtt::TenantRecord& record,
@@ -146,23 +169,29 @@ class TenantService final : public v1::Tenants::Service {
         return found;
     }
 
-    // Unless somebody has changed it since it was read.
-    [[nodiscard]] grpc::Status replace(const mqtt::TenantRecord& before,
-                                       std::string_view text) const {
-        const Result<cluster::MetaCode> code = target_.definitions.replace_record(
-            {mqtt::tenant_key(before.name), text, hash64(mqtt::tenant_text(before))});
-        if (code.ok() && *code == cluster::MetaCode::Stale)
-            return {grpc::StatusCode::ABORTED,
-                    "the tenant was changed at the same time; try again"};
-        return change_status("tenant", before.name, code);
+    // `plan` describes the tenant in the reply, which then gets the new revision.
+    grpc::Status write(const auto& request, v1::TenantReply& reply, const auto& plan) const {
+        const std::string key = mqtt::tenant_key(request.name());
+        cluster::NewRevisions revisions;
+        grpc::Status status = target_.definitions.write(
+            request.dry_run(),
+            [&](cluster::ChangeList& list) {
+                reply.Clear();
+                list.require(cluster::RecordKind::User, key, if_revision_of(request));
+                return plan(list);
+            },
+            &revisions);
+        if (revisions.contains(key)) reply.mutable_tenant()->set_revision(revisions[key]);
+        return status;
     }
 
     grpc::Status create(const grpc::ServerContext& context, const v1::TenantPutRequest& request,
-                        v1::TenantReply& reply, AdminChange& audited) const {
+                        cluster::ChangeList& list, v1::TenantReply& reply,
+                        AdminChange& audited) const {
         mqtt::TenantRecord wanted;
         grpc::Status status = requested_tenant(target_, request, std::nullopt, wanted);
         if (!status.ok()) return status;
-        if (const auto stored = stored_tenant(*target_.definitions.users(), wanted.name)) {
+        if (const auto stored = stored_tenant(*list.read().users, wanted.name)) {
             if (!stored->active()) return being_removed(stored->name);
             return tenant_conflict(fmt::format(
                 "tenant {} exists; `quoratectl tenant set` changes its quotas", stored->name));
@@ -175,24 +204,10 @@ class TenantService final : public v1::Tenants::Service {
         add_hint(wanted, reply);
         describe_tenant(wanted, {}, *reply.mutable_tenant());
         audited = {"none", audited_tenant(wanted)};
-        return request.dry_run() ? status : store_new(wanted, admitted.tombstones, reply);
-    }
-
-    grpc::Status store_new(const mqtt::TenantRecord& tenant,
-                           std::span<const mqtt::TenantRecord> tombstones,
-                           v1::TenantReply& reply) const {
-        const std::string text = mqtt::tenant_text(tenant);
-        std::deque<std::string> keys{mqtt::tenant_key(tenant.name)};
-        std::vector<cluster::TextChange> changes{{keys.front(), text}};
-        for (const mqtt::TenantRecord& each : tombstones)
-            changes.push_back(
-                {keys.emplace_back(mqtt::tenant_key(each.name)), mqtt::kForgetTenant});
-        const Result<cluster::MetaCode> code =
-            target_.definitions.change_records(std::move(changes));
-        if (code.ok() && (*code == cluster::MetaCode::Exists || *code == cluster::MetaCode::Stale))
-            return tenant_conflict("another tenant has just taken this name or prefix");
-        reply.set_created(true);
-        return change_status("tenant", tenant.name, code);
+        for (const mqtt::TenantRecord& each : admitted.tombstones)
+            list.put(cluster::RecordKind::User, mqtt::tenant_key(each.name), mqtt::kForgetTenant);
+        put_tenant(list, wanted);
+        return grpc::Status::OK;
     }
 
     void add_hint(const mqtt::TenantRecord& tenant, v1::TenantReply& reply) const {
@@ -200,31 +215,30 @@ class TenantService final : public v1::Tenants::Service {
             reply.add_warnings(hint);
     }
 
-    grpc::Status update(const v1::TenantPutRequest& request, v1::TenantReply& reply,
-                        AdminChange& audited) const {
-        const auto stored = stored_tenant(*target_.definitions.users(), request.name());
+    grpc::Status update(const v1::TenantPutRequest& request, cluster::ChangeList& list,
+                        v1::TenantReply& reply, AdminChange& audited) const {
+        const auto stored = stored_tenant(*list.read().users, request.name());
         if (!stored) return not_found("tenant", request.name());
         if (!stored->active()) return being_removed(stored->name);
         mqtt::TenantRecord wanted;
         if (grpc::Status refused = requested_tenant(target_, request, stored, wanted);
             !refused.ok())
             return refused;
-        if (wanted.prefix != stored->prefix)
-            return tenant_conflict("the prefix of a tenant cannot change; it is " + stored->prefix);
         const auto report = target_.data.tenant_report();
-        describe(wanted, *report, *reply.mutable_tenant());
+        describe(list.read(), wanted, *report, *reply.mutable_tenant());
         if (wanted.access != stored->access) add_hint(wanted, reply);
         const uint64_t most = wanted.quotas.queued_bytes;
         if (most != 0 && most < reply.tenant().usage().queued_bytes())
             reply.add_warnings(
                 "its queues hold more than the new quota; they keep that, but cannot grow");
         audited = {audited_tenant(stored), audited_tenant(wanted)};
-        return request.dry_run() ? grpc::Status::OK : replace(*stored, mqtt::tenant_text(wanted));
+        put_tenant(list, wanted);
+        return grpc::Status::OK;
     }
 
-    grpc::Status remove(const grpc::ServerContext& context, const v1::TenantRemoveRequest& request,
-                        v1::TenantReply& reply, AdminChange& audited) const {
-        const auto stored = stored_tenant(*target_.definitions.users(), request.name());
+    grpc::Status remove(const v1::TenantRemoveRequest& request, cluster::ChangeList& list,
+                        v1::TenantReply& reply, AdminChange& audited, bool& closes) const {
+        const auto stored = stored_tenant(*list.read().users, request.name());
         if (!stored) return not_found("tenant", request.name());
         const Result<TenantFindings> found = holdings_of(*stored, reply);
         if (!request.delete_data() && !stored->removing) {
@@ -237,26 +251,18 @@ class TenantService final : public v1::Tenants::Service {
                             *reply.mutable_holdings());
         const std::string held = holdings_text(reply.holdings());
         audited = {audited_tenant(stored) + (held.empty() ? "" : "; " + held), "none"};
-        std::optional<mqtt::TenantRecord> left = stored;
-        if (!request.dry_run()) {
-            const auto leaving = leaving_tenant(target_, *stored, request.delete_data());
-            if (!leaving.ok()) return status_of(leaving.error());
-            if (*leaving != *stored) {
-                if (grpc::Status written = replace(*stored, mqtt::tenant_text(*leaving));
-                    !written.ok())
-                    return written;
-            }
-            left = await_removal(context, stored->name);
-            if (left && left->active() && leaving->closing) return stays(*left);
-        }
-        if (left) describe(*left, *target_.data.tenant_report(), *reply.mutable_tenant());
+        const auto leaving = leaving_tenant(target_, *stored, request.delete_data());
+        if (!leaving.ok()) return status_of(leaving.error());
+        if (*leaving != *stored) put_tenant(list, *leaving);
+        closes = leaving->closing;
+        describe(list.read(), *stored, *target_.data.tenant_report(), *reply.mutable_tenant());
         return grpc::Status::OK;
     }
 
     grpc::Status purge(const grpc::ServerContext& context,
                        const v1::TenantTombstoneRequest& request, v1::TenantReply& reply,
                        AdminChange& audited) const {
-        const auto stored = tombstone(request.name());
+        const auto stored = tombstone(*target_.definitions.users(), request.name());
         if (!stored) return no_tombstone(request.name());
         using enum TenantSweep::Purpose;
         const Result<TenantFindings> found =
@@ -278,26 +284,27 @@ class TenantService final : public v1::Tenants::Service {
     }
 
     grpc::Status forget(const grpc::ServerContext& context,
-                        const v1::TenantTombstoneRequest& request, AdminChange& audited) const {
-        const auto stored = tombstone(request.name());
+                        const v1::TenantTombstoneRequest& request, cluster::ChangeList& list,
+                        AdminChange& audited) const {
+        const auto stored = tombstone(*list.read().users, request.name());
         if (!stored) return no_tombstone(request.name());
         grpc::Status status =
             check_nothing_left(target_, {&*stored, 1}, tenant_caller(context, request.dry_run()));
         audited = {"a tombstone with the prefix " + stored->prefix, "none"};
-        return status.ok() && !request.dry_run() ? replace(*stored, mqtt::kForgetTenant) : status;
+        list.put(cluster::RecordKind::User, mqtt::tenant_key(stored->name), mqtt::kForgetTenant);
+        return status;
     }
 
-    // Returns the record if it is still there.
-    [[nodiscard]] std::optional<mqtt::TenantRecord> await_removal(
-        const grpc::ServerContext& context, const std::string& name) const {
+    // Returns the records as they are when the removal has ended, or the wait for it.
+    [[nodiscard]] cluster::BrokerRecords await_removal(const grpc::ServerContext& context,
+                                                       const std::string& name) const {
         const auto until = std::chrono::steady_clock::now() + kRemovalAwaited;
-        ChangeWait wait(context);
-        for (;;) {
-            std::optional<mqtt::TenantRecord> stored =
-                stored_tenant(*target_.definitions.users(), name);
+        for (ChangeWait wait(context);;) {
+            cluster::BrokerRecords records = target_.definitions.records();
+            const auto stored = stored_tenant(*records.users, name);
             if (!stored || stored->active() || std::chrono::steady_clock::now() >= until ||
                 !wait.pause())
-                return stored;
+                return records;
         }
     }
 

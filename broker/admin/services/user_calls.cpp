@@ -64,15 +64,17 @@ void describe_order(const UserOrder& order, v1::UserImportReply::Entry& out) {
     out.set_groups(std::string(groups_of_entry(after)));
     out.set_new_password(has_new_password(before, after));
     out.set_replaces_tombstone(order.replaces_tombstone);
+    out.set_revision(order.revision);
 }
 
-void describe_user(const AdminTarget& target, const std::string& name, std::string_view entry,
-                   v1::User& out) {
+void describe_user(const cluster::BrokerRecords& records, const std::string& name,
+                   std::string_view entry, v1::User& out) {
     out.set_name(name);
     out.set_groups(std::string(groups_of_entry(entry)));
     out.set_no_password(!has_password(entry));
     out.set_tenant(std::string(tenant_of_groups(groups_of_entry(entry))));
-    out.set_owner(target.definitions.owner_of(cluster::RecordKind::User, name));
+    out.set_owner(owner_of(records, cluster::RecordKind::User, name));
+    out.set_revision(records.revision_of(cluster::RecordKind::User, name));
 }
 
 void describe_removed(std::string_view name, std::string_view tombstone, v1::User& out) {
@@ -99,7 +101,8 @@ bool page_has_room(const v1::UserListRequest& request, v1::UserListReply& reply)
 }  // namespace
 
 grpc::Status UserCalls::list(const v1::UserListRequest& request, v1::UserListReply& reply) const {
-    const auto users = target_.definitions.users();
+    const cluster::BrokerRecords records = target_.definitions.records();
+    const auto& users = records.users;
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->user_count()));
     users->scan(request.after(), [&](const cluster::UserTable::Entry& entry) {
@@ -107,7 +110,7 @@ grpc::Status UserCalls::list(const v1::UserListRequest& request, v1::UserListRep
         if (!cluster::is_user(name) || !is_selected(request, wanted, name, groups_of_entry(text)))
             return true;
         if (!page_has_room(request, reply)) return false;
-        describe_user(target_, name, text, *reply.add_users());
+        describe_user(records, name, text, *reply.add_users());
         return true;
     });
     return grpc::Status::OK;
@@ -156,26 +159,26 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
         reply.add_opens(each);
     audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
                "none"};
-    if (request.dry_run()) return grpc::Status::OK;
-    std::vector<cluster::TextChange> changes;
-    changes.reserve(keys.size());
-    for (const std::string& key : keys)
-        changes.push_back({key, std::nullopt});
-    return change_status("removed user", names.front(),
-                         target_.definitions.change_records(std::move(changes)));
+    return target_.definitions.write(request.dry_run(), [&keys](cluster::ChangeList& list) {
+        for (const std::string& key : keys)
+            list.put(cluster::RecordKind::User, key, "");
+        return grpc::Status::OK;
+    });
 }
 
 grpc::Status UserCalls::show(const v1::UserShowRequest& request, v1::User& reply) const {
-    const auto text = stored_entry(target_, request.name());
-    if (!text) return not_found("user", request.name());
-    describe_user(target_, request.name(), *text, reply);
+    const cluster::BrokerRecords records = target_.definitions.records();
+    const std::string_view text = records.text_of(cluster::RecordKind::User, request.name());
+    if (text.empty() || !cluster::is_user(request.name())) return not_found("user", request.name());
+    describe_user(records, request.name(), text, reply);
     return grpc::Status::OK;
 }
 
-grpc::Status UserCalls::put(const v1::UserPutRequest& request, AdminChange& audited) const {
+grpc::Status UserCalls::put(const v1::UserPutRequest& request, AdminChange& audited,
+                            v1::UserReply& reply) const {
     if (!request.name().empty() || !request.password().empty() || !request.groups().empty() ||
         request.no_password())
-        return put_user_form(request, audited);
+        return put_user_form(request, audited, reply);
     const std::string& line = request.line();
     const std::string name = line.substr(0, line.find(':'));
     if (name.size() == line.size()) {
@@ -183,9 +186,12 @@ grpc::Status UserCalls::put(const v1::UserPutRequest& request, AdminChange& audi
                 "expected a password file line of the form NAME:HASH"};
     }
     const std::string text = entry_in_tenant(line.substr(name.size() + 1), request.tenant());
-    const UserOrder order{name, text, request.dry_run(), 1, stored_entry(target_, name)};
-    audited = audited_change(order);
-    return change(order);
+    audited = audited_change({name, text, 1, stored_entry(target_, name)});
+    UserBatch one{
+        {{name, text}}, "user", request.dry_run(), 0, false, if_revisions_of(request, name)};
+    grpc::Status status = change(one);
+    reply.set_revision(one.orders.front().revision);
+    return status;
 }
 
 void UserCalls::name_opened(const v1::UserPutRequest& request,
@@ -204,20 +210,21 @@ void UserCalls::name_opened(const v1::UserPutRequest& request,
 }
 
 grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
-                                     const v1::UserSetPasswordRequest& request) const {
+                                     const v1::UserSetPasswordRequest& request,
+                                     v1::UserReply& reply) const {
     // What follows a colon may be a hash or a password, and stays out of the answer.
     const std::string name = request.name().substr(0, request.name().find(':'));
     AdminChange& audited = AdminCall::of(context).change;
     if (!target_.definitions.has_cluster_users()) return users_disabled();
     const std::string entry = stored_entry(target_, name).value_or("");
-    grpc::Status status =
-        change_status("user", name,
-                      target_.definitions.set_password({request.name(), request.password(),
-                                                        request.hash_as(), request.dry_run()}));
-    if (!status.ok()) return status;
+    const Result<uint64_t> revision =
+        target_.definitions.set_password({request.name(), request.password(), request.hash_as(),
+                                          request.dry_run(), if_revisions_of(request, name)});
+    if (!revision.ok()) return change_status(revision.error());
+    reply.set_revision(*revision);
     audited = {without_hash(entry),
                without_hash(":" + std::string(groups_of_entry(entry))) + ", with a new password"};
-    return status;
+    return grpc::Status::OK;
 }
 
 grpc::Status UserCalls::remove(const grpc::ServerContext& context,
@@ -225,7 +232,12 @@ grpc::Status UserCalls::remove(const grpc::ServerContext& context,
     AdminChange& told = AdminCall::of(context).change;
     reply.set_no_tombstone(!target_.membership.has(cluster::Feature::ClosedRights));
     told = {user_now(request.name()), "none"};
-    return change({request.name(), std::nullopt, request.dry_run()});
+    UserBatch one{{{request.name(), std::nullopt}}, "user", request.dry_run()};
+    one.if_revisions = if_revisions_of(request, request.name());
+    one.removes_one = true;
+    grpc::Status status = change(one);
+    reply.set_revision(one.orders.front().revision);
+    return status;
 }
 
 grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
@@ -235,10 +247,16 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
                     request.file().empty() ? "users" : request.file().substr(0, 512),
                     request.dry_run(),
                     request.created_before(),
-                    request.whole() && request.dry_run()};
+                    request.whole() && request.dry_run(),
+                    {request.if_revisions().begin(), request.if_revisions().end()}};
     AdminCall& call = AdminCall::of(context);
     const auto before = target_.definitions.users();
-    grpc::Status status = change_all(request, batch, call.on);
+    if (request.lines_size() + request.remove_size() > kUserBatchMax)
+        return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 users in one request"};
+    grpc::Status status = read_orders(request, batch);
+    if (!status.ok()) return status;
+    if (!batch.orders.empty()) call.on = batch.orders.front().name;
+    status = change(batch);
     if (!status.ok() || batch.orders.empty()) return status;
     for (const UserOrder& order : batch.orders)
         describe_order(order, *reply.add_users());
@@ -265,22 +283,16 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
     return status;
 }
 
-grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBatch& batch,
-                                   std::string& on) const {
-    if (!target_.definitions.has_cluster_users()) return users_disabled();
-    if (request.lines_size() + request.remove_size() > kUserBatchMax)
-        return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 users in one request"};
+grpc::Status read_orders(const v1::UserImportRequest& request, UserBatch& batch) {
     for (const v1::UserImportRequest::Line& each : request.lines()) {
         const TextLine line{batch.file, each.number(), each.text()};
         std::optional<UserLine> user = split_user_line(line);
         if (!user) return status_of(line.error("expected name:HASH or name:HASH:group,group"));
-        batch.orders.push_back(
-            {std::move(user->name), std::move(user->entry), false, each.number()});
+        batch.orders.push_back({std::move(user->name), std::move(user->entry), each.number()});
     }
     for (const std::string& name : request.remove())
         batch.orders.push_back({name, std::nullopt});
-    if (!batch.orders.empty()) on = batch.orders.front().name;
-    return change_status("user", on, target_.definitions.change_users(batch));
+    return grpc::Status::OK;
 }
 
 std::string UserCalls::user_now(const std::string& name) const {
@@ -288,13 +300,13 @@ std::string UserCalls::user_now(const std::string& name) const {
     return text ? without_hash(*text) : "none";
 }
 
-grpc::Status UserCalls::change(const UserOrder& order) const {
+grpc::Status UserCalls::change(UserBatch& batch) const {
     if (!target_.definitions.has_cluster_users()) return users_disabled();
-    return change_status("user", order.name, target_.definitions.change_user(order));
+    return change_status(target_.definitions.change_users(batch));
 }
 
-grpc::Status UserCalls::put_user_form(const v1::UserPutRequest& request,
-                                      AdminChange& audited) const {
+grpc::Status UserCalls::put_user_form(const v1::UserPutRequest& request, AdminChange& audited,
+                                      v1::UserReply& reply) const {
     // What follows a colon may be a hash or a password, and stays out of the answer.
     const std::string name = request.name().substr(0, request.name().find(':'));
     if (!request.line().empty()) {
@@ -304,18 +316,18 @@ grpc::Status UserCalls::put_user_form(const v1::UserPutRequest& request,
     if (!target_.definitions.has_cluster_users()) return users_disabled();
     const auto before = stored_entry(target_, name);
     const std::string given = groups_in_tenant(request.groups(), request.tenant());
-    grpc::Status status =
-        change_status("user", name,
-                      target_.definitions.put_user({request.name(), request.password(), given,
-                                                    request.dry_run(), request.no_password()}));
-    if (!status.ok()) return status;
+    const Result<uint64_t> revision =
+        target_.definitions.put_user({request.name(), request.password(), given, request.dry_run(),
+                                      request.no_password(), if_revisions_of(request, name)});
+    if (!revision.ok()) return change_status(revision.error());
+    reply.set_revision(*revision);
     const bool without =
         request.no_password() || (request.password().empty() && !has_password(before.value_or("")));
     const std::string groups = keeping_client_ids(given, groups_of_entry(before.value_or("")));
     audited = {before ? without_hash(*before) : "none",
                without_hash(fmt::format("{}:{}", without ? kNoPassword : "", groups))};
     if (!request.password().empty()) audited.after += ", with a new password";
-    return status;
+    return grpc::Status::OK;
 }
 
 }  // namespace quorate::broker

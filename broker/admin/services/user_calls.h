@@ -23,6 +23,9 @@ class UserSetPasswordRequest;
 
 namespace quorate::broker {
 
+// Adds the lines and removals of the request to `batch.orders`.
+[[nodiscard]] grpc::Status read_orders(const v1::UserImportRequest& request, UserBatch& batch);
+
 class UserCalls {
   public:
     explicit UserCalls(const AdminTarget& target) : target_(target) {}
@@ -30,13 +33,15 @@ class UserCalls {
     [[nodiscard]] grpc::Status list(const v1::UserListRequest& request,
                                     v1::UserListReply& reply) const;
     [[nodiscard]] grpc::Status show(const v1::UserShowRequest& request, v1::User& reply) const;
-    [[nodiscard]] grpc::Status put(const v1::UserPutRequest& request, AdminChange& audited) const;
+    [[nodiscard]] grpc::Status put(const v1::UserPutRequest& request, AdminChange& audited,
+                                   v1::UserReply& reply) const;
     // Adds what a put that has succeeded opens. `before` are the records as they were.
     void name_opened(const v1::UserPutRequest& request,
                      const std::shared_ptr<const cluster::MetaUsers>& before,
                      v1::UserReply& reply) const;
     [[nodiscard]] grpc::Status set_password(const grpc::ServerContext& context,
-                                            const v1::UserSetPasswordRequest& request) const;
+                                            const v1::UserSetPasswordRequest& request,
+                                            v1::UserReply& reply) const;
     [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
                                       const v1::UserRemoveRequest& request,
                                       v1::UserReply& reply) const;
@@ -51,12 +56,9 @@ class UserCalls {
 
   private:
     [[nodiscard]] std::string user_now(const std::string& name) const;
-    [[nodiscard]] grpc::Status change(const UserOrder& order) const;
+    [[nodiscard]] grpc::Status change(UserBatch& batch) const;
     [[nodiscard]] grpc::Status put_user_form(const v1::UserPutRequest& request,
-                                             AdminChange& audited) const;
-    // `on`: the name of the first user.
-    [[nodiscard]] grpc::Status change_all(const v1::UserImportRequest& request, UserBatch& batch,
-                                          std::string& on) const;
+                                             AdminChange& audited, v1::UserReply& reply) const;
 
     const AdminTarget& target_;
 };

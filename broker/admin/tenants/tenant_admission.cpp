@@ -67,24 +67,6 @@ grpc::Status check_names_unused(const AdminTarget& target,
         name, holdings_text(holdings)));
 }
 
-// Requires: the prefixes of `tenants` do not overlap.
-grpc::Status check_no_queue_inside(const cluster::UserTable& records,
-                                   std::span<const mqtt::TenantRecord> tenants,
-                                   const std::set<std::string>& later_queues) {
-    const TenantTable fresh({tenants.begin(), tenants.end()});
-    const auto queues = cluster::QueueTable::read(records);
-    for (const cluster::QueueRecord& each : queues->all()) {
-        const Tenant* const owner = fresh.owner_of(each.filter);
-        if (owner == nullptr || !each.settings.skips_tenants() || later_queues.contains(each.name))
-            continue;
-        return not_admitted(fmt::format(
-            "queue {0} would store nothing, because all its topics would belong to tenant {1}; run "
-            "`quoratectl queue set {0} --cross-tenant`, delete the queue, or choose another prefix",
-            each.name, owner->record.name));
-    }
-    return grpc::Status::OK;
-}
-
 // A filter that begins with a wildcard is an operator's own, and matches tenants only by the way.
 void warn_of_skipping_queues(const cluster::UserTable& records, const mqtt::TenantRecord& tenant,
                              const std::set<std::string>& later_queues,
@@ -153,15 +135,7 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
             "tenant {} was removed, and its name and its prefix {} are reserved; choose others, or "
             "add --reuse, which works once nothing of it is left",
             out.tombstones.front().name, out.tombstones.front().prefix));
-    const std::size_t kept = stored.tombstones().size() - out.tombstones.size();
-    if (stored.all().size() + kept + tenants.size() > mqtt::kTenantsMax)
-        return not_admitted(
-            fmt::format("the cluster would have more than its limit of 50,000 tenants{}",
-                        kept == 0 ? ""
-                                  : "; removed ones count too, until `quoratectl tenant forget` "
-                                    "deletes their tombstones"));
-    grpc::Status status = check_no_queue_inside(*target.definitions.users(), tenants, later_queues);
-    if (status.ok()) status = check_nothing_left(target, out.tombstones, caller);
+    grpc::Status status = check_nothing_left(target, out.tombstones, caller);
     if (status.ok()) status = check_names_unused(target, tenants, caller);
     if (!status.ok()) return status;
     warn_of_narrow_prefix(target.layout.topic_hash_levels, tenants, out.warnings);

@@ -6,8 +6,8 @@
 #include "broker/admin/tenants/tenant_leftovers.h"
 #include "broker/admin/tenants/tenant_sweep.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "cluster/meta/definition_kinds.h"
 #include "cluster/meta/queue_table.h"
-#include "proto/base/hash.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -31,6 +31,17 @@ void visit_tenant_records(const cluster::UserTable& records,
             visit(tenant, entry.first);
         return true;
     });
+}
+
+// A user may have moved to another tenant since it was found.
+bool still_leaves(const cluster::BrokerRecords& records, std::string_view key) {
+    const cluster::DefinitionKind& kind = *cluster::kind_of(cluster::RecordKind::User, key);
+    const std::string_view text = records.text_of(kind.table, key);
+    const bool is_tenant = kind.id == cluster::DefinitionId::Tenant;
+    const auto tenant =
+        stored_tenant(*records.users, is_tenant ? kind.name_in(key) : kind.tenant_of(key, text));
+    if (is_tenant) return !tenant || !tenant->active();
+    return text.empty() || (tenant && tenant->removing);
 }
 
 }  // namespace
@@ -139,11 +150,14 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
 }
 
 Status TenantRemover::replace(const mqtt::TenantRecord& from, const mqtt::TenantRecord& to) const {
-    const Result<cluster::MetaCode> code = target_.definitions.replace_record(
-        {mqtt::tenant_key(to.name), mqtt::tenant_text(to), hash64(mqtt::tenant_text(from))});
-    if (!code.ok()) return code.error();
-    if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
-    return {};
+    const auto plan = [&](cluster::ChangeList& list) -> Status {
+        if (stored_tenant(*list.read().users, from.name) != from)
+            return Error{ErrorCode::Stale, "the tenant was changed at the same time"};
+        list.put(cluster::RecordKind::User, mqtt::tenant_key(to.name), mqtt::tenant_text(to));
+        return {};
+    };
+    const auto made = target_.definitions.change(plan, cluster::ChangeMode::Brief);
+    return made.ok() ? Status() : made.error();
 }
 
 Status TenantRemover::remove_users(const std::vector<mqtt::TenantRecord>& tenants) const {
@@ -166,15 +180,20 @@ Status TenantRemover::remove_records(const std::vector<std::string>& keys) const
 }
 
 Status TenantRemover::write(const std::vector<std::string>& removed) const {
-    for (auto next = removed.begin(); next != removed.end();) {
+    for (std::span<const std::string> left = removed; !left.empty();) {
         if (stopped_) return Error{ErrorCode::Unavailable, "this node is stopping"};
-        std::vector<cluster::TextChange> changes;
-        while (next != removed.end() && changes.size() < kRecordsPerChange)
-            changes.push_back({*next++, std::nullopt});
-        const Result<cluster::MetaCode> code =
-            target_.definitions.change_records(std::move(changes));
-        if (!code.ok()) return code.error();
-        if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
+        const auto keys = left.first(std::min(left.size(), kRecordsPerChange));
+        left = left.subspan(keys.size());
+        const auto plan = [keys](cluster::ChangeList& list) -> Status {
+            for (const std::string& key : keys) {
+                if (!still_leaves(list.read(), key))
+                    return Error{ErrorCode::Stale, key + " was changed at the same time"};
+                list.put(cluster::RecordKind::User, key, "");
+            }
+            return {};
+        };
+        const auto made = target_.definitions.change(plan, cluster::ChangeMode::Wait);
+        if (!made.ok()) return made.error();
     }
     return {};
 }

@@ -1,7 +1,6 @@
 #include "broker/connector/runtime/store.h"
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,15 +8,14 @@
 #include "broker/config/units.h"
 #include "broker/connector/definition/redaction.h"
 #include "broker/connector/kinds/kinds.h"
+#include "cluster/meta/revisions.h"
 #include "proto/base/environment.h"
-#include "proto/base/hash.h"
 
 namespace quorate::broker::connector {
 namespace {
 
 constexpr std::size_t kRetiredBytesMax = std::size_t{32} << 10U;
-constexpr int kUpdateAttempts = 20;
-constexpr std::chrono::milliseconds kUpdatePause{50};
+constexpr auto kConnectors = cluster::RecordKind::Connector;
 
 Error invalid(const std::string& name, std::string_view cause) {
     return {ErrorCode::InvalidArgument, fmt::format("connector {}: {}", name, cause)};
@@ -195,12 +193,42 @@ bool may_publish(const Definition& definition) {
             !driver.remote_filters().empty());
 }
 
-Error refusal(const std::string& name, cluster::MetaCode code) {
-    if (code == cluster::MetaCode::LimitExceeded)
-        return {ErrorCode::LimitExceeded,
-                fmt::format("a cluster has at most {} connectors", kConnectorsMax)};
-    return {ErrorCode::Unavailable,
-            fmt::format("connector {} was changed at the same time; try again", name)};
+cluster::ChangeMode mode_of(bool dry_run) {
+    return dry_run ? cluster::ChangeMode::DryRun : cluster::ChangeMode::Wait;
+}
+
+Result<std::optional<Record>> stored_record(const cluster::BrokerRecords& records,
+                                            const std::string& name) {
+    const std::string_view bytes = records.text_of(kConnectors, name);
+    std::optional<Record> record = decode_record(bytes);
+    if (!record && !bytes.empty())
+        return invalid(name, "its record is of a later version, or damaged");
+    return record;
+}
+
+uint64_t revision_after(const cluster::BrokerRecords& records,
+                        const std::optional<Record>& before) {
+    return records.revisions->next(cluster::DefinitionId::Connector, before ? before->revision : 0);
+}
+
+// Adds what `edit` makes of the record to the list, and describes that in `entry`.
+Status plan_edit(cluster::ChangeList& list, const std::string& name,
+                 const std::function<Status(std::optional<Record>&)>& edit,
+                 PutResult::Entry& entry) {
+    using enum PutResult::Change;
+    const auto read = stored_record(list.read(), name);
+    if (!read.ok()) return read.error();
+    const std::optional<Record>& before = *read;
+    std::optional<Record> after = before;
+    if (Status edited = edit(after); !edited.ok()) return edited;
+    entry = {name, Unchanged, before ? before->revision : 0};
+    if (after == before) return {};
+    const bool releases =
+        before && after && before->held_until_ms != 0 && after->held_until_ms == 0;
+    if (after && !releases) after->revision = revision_after(list.read(), before);
+    entry = {name, before ? Updated : Created, after ? after->revision : 0};
+    list.put(kConnectors, name, after ? encode_record(*after) : "");
+    return {};
 }
 
 }  // namespace
@@ -246,35 +274,16 @@ std::optional<StoredConnector> Store::find(const std::string& name) const {
     return last_read_[name] = parse(name, found->second);
 }
 
-Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit, bool dry_run) {
-    using Change = PutResult::Change;
-    cluster::MetaCode code = cluster::MetaCode::Stale;
-    for (int attempt = 0; attempt < kUpdateAttempts && code == cluster::MetaCode::Stale;
-         ++attempt) {
-        if (attempt > 0) std::this_thread::sleep_for(kUpdatePause);
-        const auto records = cluster_.connectors();
-        const auto found = records->find(name);
-        const bool exists = found != records->end();
-        const std::optional<Record> before = exists ? decode_record(found->second) : std::nullopt;
-        if (exists && !before) return invalid(name, "its record is of a later version, or damaged");
-        std::optional<Record> after = before;
-        if (Status edited = edit(after); !edited.ok()) return edited.error();
-        if (after == before)
-            return PutResult::Entry{name, Change::Unchanged, before ? before->revision : 0};
-        const bool releases =
-            before && after && before->held_until_ms != 0 && after->held_until_ms == 0;
-        if (before && after && !releases) ++after->revision;
-        const PutResult::Entry entry{name, exists ? Change::Updated : Change::Created,
-                                     after ? after->revision : 0};
-        if (dry_run) return entry;
-        const auto answer = cluster_.change_connector(
-            name, after ? std::optional(encode_record(*after)) : std::nullopt,
-            exists ? hash64(found->second) : 0);
-        if (!answer.ok()) return answer.error();
-        code = *answer;
-        if (code == cluster::MetaCode::Applied) return entry;
-    }
-    return refusal(name, code);
+Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit, bool dry_run,
+                                       const Conditions& conditions) {
+    PutResult::Entry entry;
+    const auto plan = [&](cluster::ChangeList& list) {
+        if (conditions.contains(name)) list.require(kConnectors, name, conditions.at(name));
+        return plan_edit(list, name, edit, entry);
+    };
+    const auto made = cluster_.change(plan, mode_of(dry_run));
+    if (!made.ok()) return made.error();
+    return entry;
 }
 
 Result<std::vector<Definition>> read_storable(const DefinitionSource& source) {
@@ -285,10 +294,19 @@ Result<std::vector<Definition>> read_storable(const DefinitionSource& source) {
     return read_definitions(source, all_kinds());
 }
 
-Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
+Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run,
+                             const Conditions& conditions) {
     const auto definitions = read_storable(source);
     if (!definitions.ok()) return definitions.error();
-    return put_all(*definitions, {}, dry_run);
+    // The connectors are stored one by one, so a conflict must show before the first is.
+    const auto require = [&conditions](cluster::ChangeList& list) {
+        for (const auto& [name, revision] : conditions)
+            list.require(kConnectors, name, revision);
+        return Status();
+    };
+    if (const auto held = cluster_.change(require, mode_of(dry_run)); !held.ok())
+        return held.error();
+    return put_all(*definitions, {}, dry_run, conditions);
 }
 
 Status Store::check_loops(const std::vector<Definition>& definitions) const {
@@ -311,7 +329,8 @@ Status Store::check_levels(const std::vector<Definition>& definitions, bool wait
 }
 
 Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
-                                 const std::string& source, bool dry_run) {
+                                 const std::string& source, bool dry_run,
+                                 const Conditions& conditions) {
     // A command is refused, but the definitions of a file wait for the upgrade.
     if (const Status known = check_levels(definitions, !source.empty()); !known.ok())
         return known.error();
@@ -323,24 +342,28 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
     const std::vector<bool> producers = StartBarrier::producers(definitions);
     PutResult result;
     result.entries.resize(definitions.size());
-    for (const bool rehearsal : {true, false}) {
+    const auto edit_of = [&](std::size_t index) -> Edit {
+        return [&, index](std::optional<Record>& record) {
+            const std::optional<Record> before = record;
+            Status status = redefine(record, definitions[index], source);
+            if (producers[index] && record && record != before)
+                record->held_until_ms = wall_ms() + Record::kHoldMaxMs;
+            return status;
+        };
+    };
+    const auto all = [&](cluster::ChangeList& list) {
         for (const std::size_t index : order) {
-            const Definition& wanted = definitions[index];
-            const Edit edit = [&](std::optional<Record>& record) {
-                const std::optional<Record> before = record;
-                Status status = redefine(record, wanted, source);
-                if (producers[index] && record && record != before)
-                    record->held_until_ms = wall_ms() + Record::kHoldMaxMs;
-                return status;
-            };
-            auto entry = update(wanted.settings.name, edit, rehearsal || dry_run);
-            if (!entry.ok()) return entry.error();
-            result.entries[index] = std::move(entry).value();
+            Status fits = plan_edit(list, definitions[index].settings.name, edit_of(index),
+                                    result.entries[index]);
+            if (!fits.ok()) return fits;
         }
-        const auto created = static_cast<std::size_t>(std::ranges::count(
-            result.entries, PutResult::Change::Created, &PutResult::Entry::change));
-        if (rehearsal && cluster_.connectors()->size() + created > kConnectorsMax)
-            return refusal({}, cluster::MetaCode::LimitExceeded);
+        return Status();
+    };
+    if (const auto tried = cluster_.change(all, mode_of(true)); !tried.ok()) return tried.error();
+    for (const std::size_t index : dry_run ? std::vector<std::size_t>() : order) {
+        auto entry = update(definitions[index].settings.name, edit_of(index), false, conditions);
+        if (!entry.ok()) return entry.error();
+        result.entries[index] = std::move(entry).value();
     }
     result.warnings = warnings_of(definitions, stored);
     if (const Status released = dry_run ? Status() : release(result); !released.ok())
@@ -350,8 +373,8 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
 
 Result<std::vector<PlannedConnector>> Store::plan(const SwitchOrder& order) const {
     const std::vector<Definition>& definitions = order.definitions;
-    const auto records = cluster_.connectors();
-    const StoredConnectors stored = read(*records);
+    const cluster::BrokerRecords records = cluster_.records();
+    const StoredConnectors stored = read(*records.connectors);
     Status valid = check_levels(definitions, false);
     if (valid.ok()) valid = check_total_size(stored, definitions);
     if (valid.ok()) valid = refuse_loops(graph_of(stored, definitions, {}), definitions);
@@ -362,10 +385,9 @@ Result<std::vector<PlannedConnector>> Store::plan(const SwitchOrder& order) cons
         const Definition* const wanted = at < definitions.size() ? &definitions[at] : nullptr;
         const std::string& name =
             wanted != nullptr ? wanted->settings.name : order.pruned[at - definitions.size()];
-        const auto found = records->find(name);
-        const bool exists = found != records->end();
-        const std::optional<Record> before = exists ? decode_record(found->second) : std::nullopt;
-        if (exists && !before) return invalid(name, "its record is of a later version, or damaged");
+        const auto found = stored_record(records, name);
+        if (!found.ok()) return found.error();
+        const std::optional<Record>& before = *found;
         if (std::ranges::count(out, name, &PlannedConnector::name) > 0)
             return invalid(name, "the request names it twice");
         const bool outlives_rights =
@@ -389,7 +411,7 @@ Result<std::vector<PlannedConnector>> Store::plan(const SwitchOrder& order) cons
             after->withdrawn = before->withdrawn || outlives_rights;
         }
         const bool outdated = before && after != before;
-        if (outdated) ++after->revision;
+        if (after != before) after->revision = revision_after(records, before);
         const bool runs = before && before->state == Record::State::Active && !before->withdrawn;
         out.push_back({name, before, *after, outdated && runs && outlives_rights});
     }
@@ -539,8 +561,9 @@ Status Store::note_crash(const std::string& name, const std::string& node, uint6
     return entry.ok() ? Status() : entry.error();
 }
 
-Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
-    const auto entry = update(name, [&](std::optional<Record>& record) -> Status {
+Result<uint64_t> Store::set_paused(const std::string& name, bool paused, bool dry_run,
+                                   const Conditions& conditions) {
+    const Edit edit = [&](std::optional<Record>& record) -> Status {
         if (!record || record->state == Record::State::Removing) return not_found(name);
         if (record->withdrawn && !paused)
             return invalid(name,
@@ -555,17 +578,20 @@ Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
             record->quarantined = false;
         }
         return {};
-    });
+    };
+    const auto entry = update(name, edit, dry_run, conditions);
     if (!entry.ok()) return entry.error();
     return entry->revision;
 }
 
-Result<uint64_t> Store::begin_removal(const std::string& name) {
-    const auto entry = update(name, [&](std::optional<Record>& record) -> Status {
+Result<uint64_t> Store::begin_removal(const std::string& name, bool dry_run,
+                                      const Conditions& conditions) {
+    const Edit edit = [&](std::optional<Record>& record) -> Status {
         if (!record) return not_found(name);
         record->state = Record::State::Removing;
         return {};
-    });
+    };
+    const auto entry = update(name, edit, dry_run, conditions);
     if (!entry.ok()) return entry.error();
     return entry->revision;
 }
@@ -581,7 +607,7 @@ Status Store::finish_removal(const std::string& name, uint64_t revision) {
 
 Result<PutResult> Store::put_from_file(const std::vector<Definition>& definitions,
                                        const std::string& node) {
-    Result<PutResult> result = put_all(definitions, node, false);
+    Result<PutResult> result = put_all(definitions, node, false, {});
     if (!result.ok()) return result;
     for (const auto& [name, stored] : read()) {
         const bool defined = std::ranges::count(result->entries, name, &PutResult::Entry::name) > 0;

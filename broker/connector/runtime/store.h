@@ -2,7 +2,8 @@
 //
 // Thread: any but a loop or a thread of the cluster; a change blocks until every node follows it,
 // and the main thread is what follows it here, so that thread only reads.
-// Errors: InvalidArgument, NotFound and LimitExceeded for operators; Unavailable without a quorum.
+// Errors: InvalidArgument, NotFound and LimitExceeded for operators; Stale for a condition;
+// Unavailable without a quorum.
 #pragma once
 
 #include <cstdint>
@@ -62,6 +63,8 @@ struct PlannedConnector {
 
 class Store {
   public:
+    using Conditions = std::map<std::string, uint64_t>;  // by name; see cluster::IfRevision
+
     Store(cluster::Cluster& cluster, StartBarrier::Probe probe)
         : cluster_(cluster), barrier_(std::move(probe)) {}
 
@@ -74,16 +77,19 @@ class Store {
 
     // Checks all definitions before it stores the first. It waits for their subscriptions only
     // if one may publish to another.
-    [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run);
+    [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run,
+                                        const Conditions& conditions = {});
     // Whether storing them would make a loop with a rule, or too long a chain of rules.
     [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
     // Both return the revision that has the change.
-    [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused);
+    [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused, bool dry_run = false,
+                                              const Conditions& conditions = {});
     // It may be repeated.
     [[nodiscard]] Status note_crash(const std::string& name, const std::string& node,
                                     uint64_t at_ms, bool quarantine);
     // A manager then ends the sessions and calls finish_removal().
-    [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name);
+    [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name, bool dry_run = false,
+                                                 const Conditions& conditions = {});
     [[nodiscard]] Status finish_removal(const std::string& name, uint64_t revision);
 
     // The records that the switch of an apply is to store. It checks them as put() does.
@@ -108,12 +114,14 @@ class Store {
     // Requires: the lock.
     [[nodiscard]] StoredConnector parse(std::string_view name, const std::string& bytes) const;
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
-                                            const std::string& source, bool dry_run);
+                                            const std::string& source, bool dry_run,
+                                            const Conditions& conditions);
     [[nodiscard]] Result<bool> empties_for_good(const std::string& name,
                                                 const StoredConnector& pruned);
     [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions, bool waits) const;
     [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
-                                                  bool dry_run = false);
+                                                  bool dry_run = false,
+                                                  const Conditions& conditions = {});
     [[nodiscard]] std::vector<std::string> warnings_of(const std::vector<Definition>& definitions,
                                                        const StoredConnectors& stored) const;
 

@@ -59,19 +59,21 @@ class FakeTarget final : MembershipTarget, DefinitionTarget, AccessTarget, DataT
         return std::make_shared<const cluster::MetaUsers>();
     }
     cluster::MetaRules rules() const override { return {}; }
-    cluster::BrokerRecords records() const override { return {}; }
+    cluster::BrokerRecords records() const override { return cluster::BrokerRecords::none(); }
     ConnectorTarget& connectors() override { return connectors_; }
+    Result<cluster::NewRevisions> change(const cluster::ChangePlan&, cluster::ChangeMode) override {
+        return reached();
+    }
+    Result<uint64_t> put_user(const UserForm&) override { return reached(); }
+    Result<uint64_t> set_password(const PasswordChange&) override { return reached(); }
+    Status change_users(UserBatch&) override { return reached(); }
+    Result<cluster::MetaAnswer> stage(cluster::StageChanges, bool) override { return reached(); }
+    cluster::Staging take_dry_stage(uint64_t) override { return {}; }
+    Result<cluster::MetaAnswer> switch_stage(const cluster::SwitchStage&) override {
+        return reached();
+    }
     Code change_record(const UserOrder&) override { return reached(); }
-    Code change_records(std::vector<cluster::TextChange>) override { return reached(); }
-    Code replace_record(const cluster::ReplaceUser&) override { return reached(); }
     bool has_cluster_users() const override { return true; }
-    Code change_user(const UserOrder&) override { return reached(); }
-    Code put_user(const UserForm&) override { return reached(); }
-    Code set_password(const PasswordChange&) override { return reached(); }
-    Code change_users(UserBatch&) override { return reached(); }
-    Code change_rules(const RulesChanges&, bool) override { return reached(); }
-    Code stage(cluster::StageChanges) override { return reached(); }
-    Code switch_stage(const cluster::SwitchStage&) override { return reached(); }
 
     Result<CheckedRules> check_rules(const std::string&, const std::string&) const override {
         return reached();

@@ -370,9 +370,16 @@ void Process::put_rules(const std::string& name, const std::string& text, const 
     };
     // Half of the rooms are closed as `apply` does it, and the others by a single command.
     if (hash64(name) % 4 == 1) return change(cluster::PutRules{name, text});
+    const auto meta = meta_.view().state;
+    if (hash64(name) % 8 == 7 && meta->records().revisions->started()) {
+        cluster::ChangeList list(meta->records());
+        list.require(cluster::RecordKind::Rules, name,
+                     list.read().revision_of(cluster::RecordKind::Rules, name));
+        list.put(cluster::RecordKind::Rules, name, text);
+        return change(cluster::ChangeDefinitions{list.changes()});
+    }
     if (hash64(name) % 4 == 3)
         return change(cluster::ChangeRules{{{name, std::nullopt}, {name, text}}});
-    const auto meta = meta_.view().state;
     const uint64_t stage = hash64(name, static_cast<uint64_t>(world_.stage.now())) | 1U;
     const uint64_t was = meta->rules()->contains(name) ? hash64(text) : 0;
     const cluster::StagedChange list{cluster::RecordKind::Rules, name, "sim", false, text, was};
