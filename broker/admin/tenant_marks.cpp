@@ -122,20 +122,17 @@ Status mark_tenants(const AdminTarget& target, const Log& log) {
 }
 
 void TenantMarker::supervise(const TenantTable* tenants) {
-    if (stopped_ || busy_ || !awaits_marks(tenants) ||
+    if (thread_.running() || !awaits_marks(tenants) ||
         !target_.membership.has(cluster::Feature::ClosedRights))
         return;
     const Result<cluster::ClusterSummary> summary = target_.membership.local_summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
     // Its switch would end the stage of an apply that is under way.
     if (!target_.definitions.records().staging->stages().empty()) return;
-    if (!thread_) {
-        // The node whose start has raised the level answers only a moment later.
+    // The node whose start has raised the level answers only a moment later.
+    if (next_warning_ == std::chrono::steady_clock::time_point())
         next_warning_ = std::chrono::steady_clock::now() + kMarkingWarnsEvery / 4;
-        thread_.emplace("tenant-marks", 1, 4);
-    }
-    busy_ = true;
-    const bool taken = thread_->submit([this] {
+    const auto round = [this] {
         const Status marked = mark_tenants(target_, log_);
         if (const auto now = std::chrono::steady_clock::now();
             !marked.ok() && now >= next_warning_) {
@@ -143,14 +140,9 @@ void TenantMarker::supervise(const TenantTable* tenants) {
             log_.warn({"tenant_marks_waiting", "some tenants are neither open nor closed yet"},
                       {{"why", marked.error().message}});
         }
-        busy_ = false;
-    });
-    if (!taken) busy_ = false;
-}
-
-void TenantMarker::stop() {
-    stopped_ = true;
-    if (thread_) thread_->stop();
+        return std::nullopt;
+    };
+    thread_.try_start({}, round).ignore_because("the next call tries again");
 }
 
 }  // namespace quorate::broker

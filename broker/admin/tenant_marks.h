@@ -9,14 +9,12 @@
 // not said what its files select. Its tenants that others select are closed all the same.
 #pragma once
 
-#include <atomic>
 #include <chrono>
-#include <optional>
 
 #include "broker/admin/admin_target.h"
-#include "broker/auth/work_pool.h"
 #include "broker/tenants/tenant_table.h"
 #include "proto/base/log.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -29,15 +27,13 @@ class TenantMarker {
 
     // `tenants` is null if none exists.
     void supervise(const TenantTable* tenants);
-    void stop();
+    void stop() { thread_.stop(); }
 
   private:
     const AdminTarget target_;
     const Log log_;
-    bool stopped_ = false;
-    std::atomic<bool> busy_{false};
     std::chrono::steady_clock::time_point next_warning_;  // belongs to the work
-    std::optional<WorkPool> thread_;  // Most nodes never need it. Last: its task uses the rest.
+    PeriodicThread thread_{"tenant-marks", PeriodicThread::Priority::Low};
 };
 
 }  // namespace quorate::broker

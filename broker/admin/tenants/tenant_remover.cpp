@@ -47,7 +47,7 @@ bool still_leaves(const cluster::BrokerRecords& records, std::string_view key) {
 }  // namespace
 
 void TenantRemover::supervise(const TenantTable* tenants) {
-    if (busy_) return;
+    if (thread_.running()) return;
     const Clock::time_point now = Clock::now();
     const auto earlier = std::exchange(seen_since_, {});
     std::vector<mqtt::TenantRecord> leaving;
@@ -65,17 +65,16 @@ void TenantRemover::supervise(const TenantTable* tenants) {
     if (seen_since_.empty() || (newest != now && now < next_run_)) return;
     const Result<cluster::ClusterSummary> summary = target_.membership.local_summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
-    busy_ = true;
-    const bool taken = thread_.submit(
-        [this, leaving = std::move(leaving), closing = std::move(closing), age = now - newest] {
-            if (const Status settled = closing.empty() ? Status() : settle_closing(closing);
-                !settled.ok())
-                note_waiting(closing.front().name, settled.error().message);
-            if (!leaving.empty()) run(leaving);
-            next_run_ = Clock::now() + std::min<Clock::duration>(age / 10, kRemovalPauseMax);
-            busy_ = false;
-        });
-    if (!taken) busy_ = false;
+    auto round = [this, leaving = std::move(leaving), closing = std::move(closing),
+                  age = now - newest] {
+        if (const Status settled = closing.empty() ? Status() : settle_closing(closing);
+            !settled.ok())
+            note_waiting(closing.front().name, settled.error().message);
+        if (!leaving.empty()) run(leaving);
+        next_run_ = Clock::now() + std::min<Clock::duration>(age / 10, kRemovalPauseMax);
+        return std::nullopt;
+    };
+    thread_.try_start({}, std::move(round)).ignore_because("the next call tries again");
 }
 
 // A message can pass from a shard that is not yet swept to one that is, so a tenant has to be found
@@ -85,7 +84,8 @@ void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants) {
     if (const Status removed = remove_users(tenants); !removed.ok())
         return note_waiting(first, removed.error().message);
     const bool buries = target_.membership.has(cluster::Feature::ClosedRights);
-    TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants, [this] { return !stopped_; }};
+    TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants,
+                      [this] { return !thread_.stopping(); }};
     TenantFindings left;
     for (int pass = 0; pass < 3; ++pass) {
         // Nobody may read a tombstone's messages, so they would fill a declared queue for good.
@@ -121,7 +121,8 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
     TenantFindings held;
     for (int pass = 0; pass < 2; ++pass) {
         Result<TenantFindings> found = sweep_tenants(
-            target_, {TenantSweep::Purpose::Search, tenants, [this] { return !stopped_; }});
+            target_,
+            {TenantSweep::Purpose::Search, tenants, [this] { return !thread_.stopping(); }});
         if (!found.ok()) return found.error();
         std::erase_if(*found, [](const auto& each) { return in_use_text(each.second).empty(); });
         held.merge(*found);
@@ -181,7 +182,7 @@ Status TenantRemover::remove_records(const std::vector<std::string>& keys) const
 
 Status TenantRemover::write(const std::vector<std::string>& removed) const {
     for (std::span<const std::string> left = removed; !left.empty();) {
-        if (stopped_) return Error{ErrorCode::Unavailable, "this node is stopping"};
+        if (thread_.stopping()) return Error{ErrorCode::Unavailable, "this node is stopping"};
         const auto keys = left.first(std::min(left.size(), kRecordsPerChange));
         left = left.subspan(keys.size());
         const auto plan = [keys](cluster::ChangeList& list) -> Status {
@@ -199,7 +200,7 @@ Status TenantRemover::write(const std::vector<std::string>& removed) const {
 }
 
 void TenantRemover::note_waiting(const std::string& tenant, const std::string& why) {
-    if (stopped_ || Clock::now() < next_warning_) return;
+    if (thread_.stopping() || Clock::now() < next_warning_) return;
     next_warning_ = Clock::now() + kRemovalWarnsEvery;
     log_.warn({"tenant_removal_waiting",
                "the removal of a tenant has not finished; see `quoratectl tenant show`"},

@@ -9,16 +9,15 @@
 // before the cluster. Errors: what fails or has to wait is tried again, and logged once a minute.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "broker/admin/admin_target.h"
-#include "broker/auth/work_pool.h"
 #include "broker/tenants/tenant_table.h"
 #include "proto/base/log.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -28,10 +27,7 @@ class TenantRemover {
 
     // `tenants` is null if none exists.
     void supervise(const TenantTable* tenants);
-    void stop() {
-        stopped_ = true;
-        thread_.stop();
-    }
+    void stop() { thread_.stop(); }
 
   private:
     using Clock = std::chrono::steady_clock;
@@ -48,13 +44,11 @@ class TenantRemover {
 
     const AdminTarget target_;
     const Log log_;
-    std::atomic<bool> stopped_{false};
-    std::atomic<bool> busy_{false};
-    // These belong to the work while busy_, and otherwise to the main thread.
+    // These belong to the work while it is running, and otherwise to the main thread.
     std::map<std::string, Clock::time_point> seen_since_;
     Clock::time_point next_run_;
     Clock::time_point next_warning_;
-    WorkPool thread_{"tenant-removal", 1, 4};  // last: its tasks use the rest
+    PeriodicThread thread_{"tenant-removal", PeriodicThread::Priority::Low};
 };
 
 }  // namespace quorate::broker
