@@ -52,20 +52,19 @@ std::vector<std::string> BanList::warnings(Time now) const {
     return all;
 }
 
-void BanList::add_client(std::string_view client_id, Time until) {
-    Time& known = client_ids_[std::string(client_id)];
-    known = std::max(known, until);
-}
-
-void BanList::add_user(std::string_view user, Time until) {
-    Time& known = users_[std::string(user)];
-    known = std::max(known, until);
+BanList BanList::joined(std::shared_ptr<const BanList> of_file, Lookup more) {
+    BanList out;
+    out.of_file_ = std::move(of_file);
+    out.more_ = std::move(more);
+    return out;
 }
 
 bool BanList::holds(std::string_view user, std::string_view client_id, const PeerAddress& address,
                     Time now) const {
-    return holds_name(users_, user, now) || holds_name(client_ids_, client_id, now) ||
-           std::ranges::any_of(ranges_, [&](const Range& range) {
+    if (more_ && (now < more_(true, user) || now < more_(false, client_id))) return true;
+    const BanList& own = of_file_ != nullptr ? *of_file_ : *this;
+    return holds_name(own.users_, user, now) || holds_name(own.client_ids_, client_id, now) ||
+           std::ranges::any_of(own.ranges_, [&](const Range& range) {
                return now < range.until && range.addresses.holds(address);
            });
 }

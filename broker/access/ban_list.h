@@ -13,6 +13,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,13 +31,15 @@ class BanList {
     // `file` is for messages.
     [[nodiscard]] static Result<BanList> parse(std::string_view text, const std::string& file);
 
-    // Before the list is shared.
-    void add_client(std::string_view client_id, Time until);
-    void add_user(std::string_view user, Time until);
+    // Returns until when a user or a client ID is banned; the epoch if it is not.
+    using Lookup = std::function<Time(bool user, std::string_view name)>;
+    // The bans of `of_file`, which may be null, and those that `more` knows. Nothing is copied.
+    [[nodiscard]] static BanList joined(std::shared_ptr<const BanList> of_file, Lookup more);
 
     // Empty names are nobody's.
     [[nodiscard]] bool holds(std::string_view user, std::string_view client_id,
                              const PeerAddress& address, Time now) const;
+    // Of a parsed list.
     [[nodiscard]] std::size_t size() const;
     // Lines that are ambiguous, and bans that have ended, as "FILE:LINE: cause; remedy".
     [[nodiscard]] std::vector<std::string> warnings(Time now) const;
@@ -54,6 +57,8 @@ class BanList {
         Time until{0};
     };
 
+    std::shared_ptr<const BanList> of_file_;  // These two are of joined().
+    Lookup more_;
     Names users_;
     Names client_ids_;
     std::vector<Range> ranges_;

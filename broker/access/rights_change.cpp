@@ -131,8 +131,10 @@ class RightsComparison {
             for (const std::string& name : rule.cross_tenants)
                 inside(tenants->find(name));
             const bool every = std::ranges::contains(rule.cross_tenants, kEveryTenant);
-            for (std::size_t at = 0; every && at < tenants->all().size() && spend(); ++at)
-                inside(&tenants->all()[at]);
+            for (const Tenant& tenant : tenants->all()) {
+                if (!every || !spend()) break;
+                inside(&tenant);
+            }
         }
         for (const std::string& target : rule.targets)
             try_command(filter, topics_of(filter).back(), target);

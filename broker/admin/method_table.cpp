@@ -75,6 +75,7 @@ constexpr auto kAll = std::to_array<AdminMethod>({
     {"Nodes/UserBan", Operate, "user ban", Console},
     {"Nodes/UserUnban", Operate, "user unban", Console},
     {"Nodes/BanList", Read, "", Console},
+    {"Nodes/BanPage", Read, "", Console},
     {"Shards/SessionList", Read, "", Console},
     {"Shards/SessionShow", Read, "", Console},
     {"Shards/SessionDelete", Admin, "session delete", Console},

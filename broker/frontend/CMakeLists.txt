@@ -1,7 +1,7 @@
 target_sources(broker_frontend PRIVATE
     access_desk.cpp admission.cpp auth_failures.cpp slowed_logins.cpp authenticator.cpp client.cpp
     client_event_recorder.cpp client_history.cpp client_rates.cpp cluster_publisher.cpp
-    connection_log.cpp denied_clients.cpp
+    client_index.cpp connection_log.cpp denied_clients.cpp
     end_reason.cpp event_notices.cpp front_end.cpp front_end_metrics.cpp
     mqttsn_handler.cpp history_deliveries.cpp history_replayer.cpp hook_acl.cpp hook_rights.cpp
     limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp log_topics.cpp

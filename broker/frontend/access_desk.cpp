@@ -382,14 +382,15 @@ bool AccessDesk::may_leave_will(Client& client, const mqtt::MessageView& will) {
     return true;
 }
 
-void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version) {
+void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version,
+                           const AffectedClients& affected) {
     constexpr std::size_t kReplacedMax = 4;
     if (replaced_.size() == kReplacedMax) replaced_.erase(replaced_.begin());
     if (rules_ != nullptr) replaced_.push_back({rules_, loop_.now});
     rules_ = std::move(rules);
     cache_.forget();
     loop_.channels.rights_changed = loop_.now;
-    look_at_ = 0;
+    walk_.add(affected, loop_.index, loop_.clients.size());
     if (!std::exchange(looks_again_, true)) look_again();
     rules_version_.store(version, std::memory_order_release);
 }
@@ -426,12 +427,12 @@ void AccessDesk::look_again(Client& client) {
 
 // Until it has seen all clients, each message is asked for before it is sent.
 void AccessDesk::look_again() {
-    for (std::size_t looked = 0; look_at_ < loop_.clients.size(); ++look_at_) {
+    for (std::size_t looked = 0; !walk_.done();) {
         if (looked >= kLookedATurn) {
             loop_.post([this] { look_again(); });
             return;
         }
-        Client* client = loop_.clients[look_at_].get();
+        Client* client = loop_.client(walk_.next());
         if (client == nullptr || client->lifecycle.closed) continue;
         looked += 1 + subscriptions_.count_of(*client);
         look_again(*client);

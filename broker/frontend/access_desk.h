@@ -41,7 +41,9 @@ class AccessDesk {
         : loop_(loop), sessions_(sessions), subscriptions_(subscriptions) {}
 
     // Null: no rules, and whoever has no token that says otherwise may do everything.
-    void set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version);
+    // Only the wills and subscriptions of `affected` are judged again.
+    void set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version,
+                   const AffectedClients& affected);
     // The version that is in force. Thread: any.
     [[nodiscard]] uint64_t rules_version() const {
         return rules_version_.load(std::memory_order_acquire);
@@ -129,7 +131,7 @@ class AccessDesk {
     [[nodiscard]] bool check_fails(const Client& client, std::string_view topic) {
         return asks_hook(client) && hook_.fails(client, topic);
     }
-    // After the options have changed.
+    // After the listeners that ask the hook have changed.
     void reconfigure();
     void tick();
 
@@ -219,7 +221,7 @@ class AccessDesk {
     VerdictCache cache_;
     HookAcl hook_{loop_, [this](Client& client) { resume(client); }};
     std::atomic<uint64_t> rules_version_{0};
-    std::size_t look_at_ = 0;  // the slot that look_again() goes on with
+    ClientWalk walk_;  // of look_again()
     bool looks_again_ = false;
     uint64_t refusals_ = 0;
 };

@@ -32,6 +32,12 @@ AuthOutcome pending_outcome() {
     return outcome;
 }
 
+// Clients that a review looks at in one turn, about a millisecond. Ending one counts as several.
+// Smaller slices would let a busy loop take longer than the node's lease allows for a change
+//
+constexpr std::size_t kReviewedATurn = 2048;
+constexpr std::size_t kWorkOfAnEnd = 8;
+
 constexpr const char* kOnBanList = "the client is banned: it matches an entry of the ban list";
 constexpr const char* kFailedTooOften =
     "too many failed authentication attempts; see limits.auth_failure_rate";
@@ -153,7 +159,6 @@ std::string_view claimed_id(const LoopContext& loop, std::string_view client_id)
 
 // The client's tenant is still the one that it would get at a login.
 bool has_current_tenant(const FrontEndOptions& options, const Client& client, uint16_t listener) {
-    if (options.tenants == nullptr && client.tenant() == nullptr) return true;
     const auto [tenant, refusal] = choose_tenant(options, client.auth.proof.get(), listener);
     if (tenant == nullptr) return refusal == nullptr && client.tenant() == nullptr;
     return client.tenant() != nullptr && *client.tenant() == *tenant->mount;
@@ -741,50 +746,64 @@ bool Authenticator::was_withdrawn(const ClientTransport& transport) const {
     return tls != nullptr && transport.withdrawn(*tls);
 }
 
-void Authenticator::end_withdrawn() {
-    const AuthChain no_methods{};
-    const AuthChain& chain = loop_.options.auth != nullptr ? *loop_.options.auth : no_methods;
-    const BanList nobody;
-    const BanList& bans = loop_.options.bans != nullptr ? *loop_.options.bans : nobody;
+void Authenticator::review(const AffectedClients& affected) {
+    walk_.add(affected, loop_.index, loop_.clients.size());
+    go_on(kReviewedATurn);
+}
+
+void Authenticator::go_on(std::size_t work) {
     const auto now = SystemClock().wall();
-    for (const auto& client : loop_.clients) {
-        if (client == nullptr || client->lifecycle.closed || client->transport() == nullptr)
-            continue;
-        if (client->policy().trusted) continue;
-        const ClientTransport& transport = *client->transport();
-        const Proof* const proof = client->auth.proof.get();
-        const std::string_view user = proof != nullptr ? proof->username : std::string_view();
-        const uint16_t listener = transport.listener();
-        const bool waits = client->channel().state() < Channel::State::Attaching;  // is judged yet
-        const bool holds = !was_withdrawn(transport) &&
-                           refusal_of_name(loop_.options, proof) == nullptr &&
-                           (proof != nullptr ? chain.holds(*proof, listener)
-                                             : waits || allows_anonymous(listener));
-        const bool banned = bans.holds(user, client->channel().client_id(), transport.peer(), now);
-        const bool same_groups = proof == nullptr || has_current_groups(loop_, *proof, listener);
-        // A login that is under way finds its tenant when it ends.
-        const bool placed = !waits || proof != nullptr || client->mount() != nullptr;
-        const bool same_tenant = !placed || has_current_tenant(loop_.options, *client, listener);
-        if (holds && same_groups && same_tenant && !banned) continue;
-        AccessDesk::revoke_will(*client);
-        if (!banned && proof != nullptr && client->channel().state() == Channel::State::Attaching) {
-            // Clients take a CONNACK with 0x87 as final, and its credentials may still be right.
-            client->channel().disconnect(mqtt::ReasonCode::ServerUnavailable,
-                                         "the user was changed during the login; connect again");
-        } else if (!holds) {
-            client->channel().disconnect(mqtt::ReasonCode::NotAuthorized,
-                                         "the client's credentials were revoked");
-        } else if (!banned && !same_tenant) {
-            client->channel().disconnect(mqtt::ReasonCode::NotAuthorized,
-                                         "the client's tenant has changed or was removed");
-        } else if (!banned) {
-            client->channel().disconnect(mqtt::ReasonCode::NotAuthorized,
-                                         "the groups of the client's user have changed");
-        } else {
-            client->channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
-                                         "the client is banned");
-        }
+    for (std::size_t done = 0; done < work && !walk_.done(); ++done, ++reviewed_) {
+        Client* const client = loop_.client(walk_.next());
+        if (client != nullptr && end_if_withdrawn(*client, now)) done += kWorkOfAnEnd;
     }
+    if (walk_.done() || std::exchange(goes_on_, true)) return;
+    loop_.post([this] {
+        goes_on_ = false;
+        go_on(kReviewedATurn);
+    });
+}
+
+// add_affected_logins() has to name every client for which a change of `meta` can alter this.
+bool Authenticator::end_if_withdrawn(Client& client, std::chrono::milliseconds now) {
+    if (client.lifecycle.closed || client.transport() == nullptr || client.policy().trusted)
+        return false;
+    static const AuthChain kNoMethods{};
+    const AuthChain& chain = loop_.options.auth != nullptr ? *loop_.options.auth : kNoMethods;
+    const ClientTransport& transport = *client.transport();
+    const Proof* const proof = client.auth.proof.get();
+    const std::string_view user = proof != nullptr ? proof->username : std::string_view();
+    const uint16_t listener = transport.listener();
+    const bool waits = client.channel().state() < Channel::State::Attaching;  // is judged yet
+    const bool holds =
+        !was_withdrawn(transport) && refusal_of_name(loop_.options, proof) == nullptr &&
+        (proof != nullptr ? chain.holds(*proof, listener) : waits || allows_anonymous(listener));
+    const BanList* const bans = loop_.options.bans.get();
+    const bool banned =
+        bans != nullptr && bans->holds(user, client.channel().client_id(), transport.peer(), now);
+    const bool same_groups = proof == nullptr || has_current_groups(loop_, *proof, listener);
+    // A login that is under way finds its tenant when it ends.
+    const bool placed = !waits || proof != nullptr || client.mount() != nullptr;
+    const bool same_tenant = !placed || has_current_tenant(loop_.options, client, listener);
+    if (holds && same_groups && same_tenant && !banned) return false;
+    AccessDesk::revoke_will(client);
+    if (!banned && proof != nullptr && client.channel().state() == Channel::State::Attaching) {
+        // Clients take a CONNACK with 0x87 as final, and its credentials may still be right.
+        client.channel().disconnect(mqtt::ReasonCode::ServerUnavailable,
+                                    "the user was changed during the login; connect again");
+    } else if (!holds) {
+        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                    "the client's credentials were revoked");
+    } else if (!banned && !same_tenant) {
+        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                    "the client's tenant has changed or was removed");
+    } else if (!banned) {
+        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                    "the groups of the client's user have changed");
+    } else {
+        client.channel().disconnect(mqtt::ReasonCode::AdministrativeAction, "the client is banned");
+    }
+    return true;
 }
 
 }  // namespace quorate::broker

@@ -28,9 +28,14 @@ class Authenticator {
     [[nodiscard]] std::string make_client_id(const Client& client);
     void tick() { slowed_.tick(); }
     void end_expired(Client& client);
-    // Disconnects clients whose credentials the current chain no longer accepts, whose stored
-    // groups or tenant have changed, or who are banned.
-    void end_withdrawn();
+    // Disconnects those of these clients whose credentials the current chain no longer accepts,
+    // whose stored groups or tenant have changed, or who are banned. Many take several turns.
+    void review(const AffectedClients& affected);
+    [[nodiscard]] bool reviewing() const { return !walk_.done(); }
+    // Does the rest of the review in this turn.
+    void finish_review() { go_on(SIZE_MAX); }
+    // How many clients all reviews have looked at.
+    [[nodiscard]] uint64_t reviewed() const { return reviewed_; }
     void on_closed(const Client& client) {
         password_checks_.on_closed(client.slot(), loop_.now);
         exchanges_.erase(client.slot());
@@ -116,6 +121,9 @@ class Authenticator {
     void settle(ClientKey who, const AuthOutcome& outcome);
     // Returns true if the client's certificate or pre-shared key is no longer valid.
     [[nodiscard]] bool was_withdrawn(const ClientTransport& transport) const;
+    void go_on(std::size_t work);
+    // Returns true if it has ended the client.
+    bool end_if_withdrawn(Client& client, std::chrono::milliseconds now);
 
     LoopContext& loop_;
     Admission& admission_;
@@ -123,6 +131,9 @@ class Authenticator {
     SlowedLogins slowed_;
     std::unordered_map<uint32_t, Exchange> exchanges_;   // by slot, while a client is in SCRAM
     std::unordered_map<uint32_t, WaitingToken> tokens_;  // by slot, while keys are fetched
+    ClientWalk walk_;
+    bool goes_on_ = false;  // The next slice of `walk_` is posted.
+    uint64_t reviewed_ = 0;
 };
 
 }  // namespace quorate::broker

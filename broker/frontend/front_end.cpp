@@ -117,7 +117,15 @@ void FrontEnd::add_endpoint(std::unique_ptr<Endpoint> endpoint) {
     endpoints_.push_back(std::move(endpoint));
 }
 
-void FrontEnd::reconfigure(const FrontEndOptions& options) {
+void FrontEnd::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version,
+                         const AffectedClients& affected) {
+    // An apply changes users and rules at once, and nobody may meet the new rules with old groups.
+    if (rules.get() != access_.rules_in_force()) authenticator_.finish_review();
+    access_.set_rules(std::move(rules), version, affected);
+}
+
+void FrontEnd::reconfigure(const FrontEndOptions& options, const AffectedClients& affected) {
+    const bool other_hooks = loop_.options.hook_acl_at != options.hook_acl_at;
     if (loop_.options.tenants != options.tenants) access_.on_tenants_changed();
     loop_.options = options;
     loop_.channels.limits = options.limits;
@@ -132,8 +140,8 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
     for (auto& endpoint : endpoints_)
         endpoint->reconfigure();
     sparkplug_.reconfigure();
-    authenticator_.end_withdrawn();
-    access_.reconfigure();
+    authenticator_.review(affected);
+    if (other_hooks) access_.reconfigure();
     histories_.reconfigure();
 }
 
@@ -368,6 +376,7 @@ ClientKey FrontEnd::take_slot() {
 Client& FrontEnd::add(std::unique_ptr<Client> made) {
     Client& client = *made;
     clients_[client.slot()] = std::move(made);
+    loop_.index.add_unnamed(client.slot());
     if (!client.policy().counted) return client;
     ++client_count_;
     if (loop_.status.draining.load(std::memory_order_relaxed) ||
@@ -477,7 +486,15 @@ void FrontEnd::close(Client& client, const CloseCause& cause) {
 
 void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
     if (reason == mqtt::ReasonCode::QuotaExceeded) admission_.note_session_refused(client);
-    if (mqtt::is_failure(reason) || !client.policy().counted) return;
+    if (mqtt::is_failure(reason)) return;
+    const Proof* const proof = client.auth.proof.get();
+    if (!client.lifecycle.closed) {
+        loop_.index.set_names(
+            client.slot(), proof != nullptr ? proof->username : std::string_view(),
+            client.client_id(),
+            client.tenant() != nullptr ? client.tenant()->tenant() : std::string_view());
+    }
+    if (!client.policy().counted) return;
     admission_.leave_unauthenticated(client);
     loop_.metrics.add<Metric::Connects>(ConnectResult::Accepted);
     loop_.metrics.observe<Metric::ConnectDuration>(
@@ -521,6 +538,7 @@ void FrontEnd::forget_if_over(Client& client) {
     tracer_.end_spans(client);
     outcomes_.gone(client);
     sparkplug_.forget(client);
+    loop_.index.remove(slot);
     over_.push_back(std::move(clients_[slot]));
     free_slots_.push_back(slot);
     if (client.policy().counted) --client_count_;

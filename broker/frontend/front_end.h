@@ -138,18 +138,18 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Access rules for everything from now on; subscriptions that they do not allow end, in steps,
     // and clients that lose one are disconnected, version 5 with 0x87. Null: no rules. Thread: the
     // loop's, or any before it runs.
-    void set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version) {
-        access_.set_rules(std::move(rules), version);
-    }
+    void set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version,
+                   const AffectedClients& affected = AffectedClients::everybody());
     // The version that is in force. Thread: any.
     [[nodiscard]] uint64_t rules_version() const { return access_.rules_version(); }
 
     // Runs `task` on the loop. Thread: any.
     void post(Task task) { loop_.post(std::move(task)); }
 
-    // Limits for what happens from now on; a connection keeps what its CONNACK said.
-    // Thread: the loop's.
-    void reconfigure(const FrontEndOptions& options);
+    // Limits for what happens from now on; a connection keeps what its CONNACK said. The logins
+    // of `affected` are checked again; see Authenticator::review(). Thread: the loop's.
+    void reconfigure(const FrontEndOptions& options,
+                     const AffectedClients& affected = AffectedClients::everybody());
     // A socket that another loop accepted. Thread: the loop's.
     void adopt(AcceptedSocket accepted);
     // Ends the clients with the largest buffers and queues until about so much is given back.

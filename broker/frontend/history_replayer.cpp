@@ -237,7 +237,8 @@ void HistoryReplayer::reconfigure() {
 // A client that subscribed before the history was created has an ordinary subscription, and would
 // wait for the history's messages for ever.
 void HistoryReplayer::end_ordinary_subscriptions() {
-    for (const auto& client : loop_.clients) {
+    for (const uint32_t slot : early_slots_) {
+        Client* const client = loop_.client(slot);
         if (client == nullptr) continue;
         const auto is_read = [&](const std::string& filter) {
             return claims(*client, filter) && parse_history_filter(filter, 0).has_value();

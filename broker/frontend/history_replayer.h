@@ -18,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -80,6 +81,10 @@ class HistoryReplayer {
     void on_room(const Client& client);
     // Must be called after the options have changed.
     void reconfigure();
+    // Of each new subscription of a clean session that is no history's.
+    void note_ordinary(const Client& client, std::string_view filter) {
+        if (!history_name_of(filter).empty()) early_slots_.insert(client.slot());
+    }
     void tick();
     // Must be called before the port is flushed.
     void end_turn() {
@@ -140,6 +145,7 @@ class HistoryReplayer {
     std::map<ClientKey, Reader> readers_;
     std::map<uint64_t, ClientKey> asked_;  // by token
     std::deque<ClientKey> ready_;
+    std::set<uint32_t> early_slots_;  // whose clients may have named a history that did not exist
     uint64_t next_token_ = 1;
 };
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/frontend/client.h"
+#include "broker/frontend/client_index.h"
 #include "broker/frontend/front_end_options.h"
 #include "broker/net/event_loop.h"
 #include "proto/base/limit_log.h"
@@ -103,6 +104,7 @@ class LoopContext {
     void note_unanswered() { note_refused(RefusalReason::Timeout); }
 
     const ClientTable& clients;
+    ClientIndex index;  // of `clients`; written by FrontEnd
     LoopTime now;
     FrontEndOptions options;
     NodeStatus& status;

@@ -311,6 +311,7 @@ void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& req
     if (added.is_new) {
         if (client.subscriptions.filters.empty()) client.subscriptions.filters.reserve(1);
         client.subscriptions.filters.push_back(entry.filter);
+        histories_.note_ordinary(client, entry.filter);
     }
     if (added.first) {
         const uint64_t token = next_route_++;

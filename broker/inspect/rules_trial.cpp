@@ -33,22 +33,22 @@ std::shared_ptr<const TenantTable> tenants_after(const TenantTable* now,
                                                  const v1::AclContext& context) {
     if (now == nullptr || (context.tenants().empty() && context.removed_tenants().empty()))
         return nullptr;
-    const std::set<std::string_view> removed(context.removed_tenants().begin(),
-                                             context.removed_tenants().end());
-    std::vector<mqtt::TenantRecord> records;
-    for (const Tenant& tenant : now->all()) {
-        mqtt::TenantRecord& record = records.emplace_back(tenant.record);
-        record.removed = record.removed || removed.contains(record.name);
-        const auto found = context.tenants().find(record.name);
-        if (found == context.tenants().end() || found->second.empty()) continue;
-        record.access =
-            found->second == "open" ? mqtt::TenantAccess::Open : mqtt::TenantAccess::Closed;
+    TenantTable after = *now;
+    const auto change = [&after](const std::string& name, const auto& edit) {
+        const Tenant* const tenant = after.find(name);
+        if (tenant == nullptr) return;
+        mqtt::TenantRecord record = tenant->record;
+        edit(record);
+        after.put(std::move(record));
+    };
+    for (const auto& [name, mark] : context.tenants()) {
+        const auto access = mark == "open" ? mqtt::TenantAccess::Open : mqtt::TenantAccess::Closed;
+        if (!mark.empty()) change(name, [access](auto& record) { record.access = access; });
     }
-    for (const Tenant& tombstone : now->tombstones())
-        records.push_back(tombstone.record);
-    std::ranges::sort(records, {}, &mqtt::TenantRecord::name);
+    for (const std::string& name : context.removed_tenants())
+        change(name, [](auto& record) { record.removed = true; });
     // style-exempt(shared_ptr): see OwnFacts.
-    return std::make_shared<const TenantTable>(std::move(records), now);
+    return std::make_shared<const TenantTable>(std::move(after));
 }
 
 // Names the first of the tenants that the change creates or closes in which nothing is allowed.

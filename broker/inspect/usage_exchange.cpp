@@ -64,7 +64,7 @@ void UsageExchange::run_round(Round round) {
     std::map<uint64_t, uint64_t> totals;
     std::map<uint64_t, uint64_t> held;
     if (report->tenants != nullptr) {
-        const std::span<const Tenant> all = report->tenants->all();
+        const std::vector all(report->tenants->all().begin(), report->tenants->all().end());
         std::vector<Share> shares(all.size());
         read_usages(*report->tenants, shares);
         const std::optional<TenantCensus> census = take_census(cluster_, report->tenants);

@@ -147,11 +147,11 @@ void warn_of_tenants(const Config& config, const std::string& file, const Access
         file, binding->line));
 }
 
-SharedRules followed_by(const SharedRules& of_file, const std::vector<AccessRules>& lists) {
+SharedRules followed_by(const SharedRules& of_file, const ParsedLists& lists) {
     std::vector<const AccessRules*> all;
     if (of_file != nullptr) all.push_back(of_file.get());
-    for (const AccessRules& list : lists)
-        all.push_back(&list);
+    for (const auto& [name, list] : lists)
+        all.push_back(&list->rules);
     return std::make_shared<const AccessRules>(AccessRules::joined(all));
 }
 
@@ -261,14 +261,18 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
 
 Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
-    std::span<const std::string> listeners, bool closed) {
-    if (of_cluster.empty() && (!closed || !leaves_open(of_file.get()))) return of_file;
-    std::vector<AccessRules> lists;
+    std::span<const std::string> listeners, bool closed, ParsedLists* parsed) {
+    ParsedLists known = parsed != nullptr ? *parsed : ParsedLists();
+    ParsedLists lists;
     for (const auto& [name, text] : of_cluster) {
+        std::shared_ptr<const ParsedList>& list = lists[name] = known[name];
+        if (list != nullptr && list->text == text) continue;
         Result<AccessRules> rules = parse_yaml_rules({text, name, listeners, true});
         if (!rules) return rules.error();
-        lists.push_back(std::move(rules).value());
+        list = std::make_shared<const ParsedList>(text, std::move(rules).value());
     }
+    if (parsed != nullptr) *parsed = lists;
+    if (lists.empty() && (!closed || !leaves_open(of_file.get()))) return of_file;
     if (of_file == nullptr || of_file->listeners().empty()) return followed_by(of_file, lists);
     const SharedRules common = followed_by(of_file->common(), lists);
     std::map<SharedRules, SharedRules> joined{{of_file->common(), common}};

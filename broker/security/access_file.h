@@ -23,11 +23,18 @@ namespace quorate::broker {
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config);
 // Adds the errors and warnings of each file, under the first option that names it.
 void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems);
+struct ParsedList {
+    std::string text;
+    AccessRules rules;
+};
+using ParsedLists = std::map<std::string, std::shared_ptr<const ParsedList>>;  // by name
+
+// `parsed`, unless it is null, saves parsing the lists that it has, and gets those of `of_cluster`.
 // `of_file` may be null. `closed`: every listener has an ACL, even if there is no list. Null: there
 // is no ACL at all.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
-    std::span<const std::string> listeners, bool closed = false);
+    std::span<const std::string> listeners, bool closed = false, ParsedLists* parsed = nullptr);
 // The warnings about the dead rules of `joined`, which is made of `of_file` and the cluster's
 // lists. Without `changed`: all but those within a file. With it: those between one of these lists
 // and another list or a file, if these replaced their namesakes; a null one is removed.

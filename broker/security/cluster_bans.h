@@ -10,11 +10,17 @@
 #include <string>
 #include <string_view>
 
+#include "broker/access/ban_list.h"
 #include "broker/admin_types/security.h"
 #include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 
+// Returns nothing unless this is the name under which a ban is stored.
+[[nodiscard]] std::optional<Banned> banned_under(std::string_view key);
+// The bans of the file and of `users`, which it looks up there. Null, as either may be: none.
+[[nodiscard]] std::shared_ptr<const BanList> joined_bans(
+    std::shared_ptr<const BanList> of_file, std::shared_ptr<const cluster::MetaUsers> users);
 [[nodiscard]] ClusterBans bans_among(const cluster::MetaUsers& users);
 // What `meta` is told. No `until`: the ban is taken back.
 [[nodiscard]] UserOrder ban_order(const Banned& banned,

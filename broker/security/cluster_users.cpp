@@ -10,15 +10,15 @@ ClusterUsers::ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint
                            const ClusterUsers* earlier, bool only_tombstones, NodeId self)
     : table_(std::move(table)), seed_(seed), only_tombstones_(only_tombstones), self_(self) {
     if (only_tombstones_) return;
-    const auto counter = [this](int step) {
-        return [this, step](const cluster::UserTable::Entry& entry) {
-            if (cluster::is_user(entry.first) && !has_password(entry.second))
-                without_password_ += step;
-            if (!entry.second.starts_with("$scram-")) return;
-            const ScramHash hash =
-                entry.second.starts_with("$scram-sha-256") ? ScramHash::Sha256 : ScramHash::Sha512;
-            scram_users_[static_cast<std::size_t>(hash)] += step;
-        };
+    using Entry = cluster::UserTable::Entry;
+    const auto count = [this](const Entry* entry, int step) {
+        if (entry == nullptr) return;
+        if (cluster::is_user(entry->first) && !has_password(entry->second))
+            without_password_ += step;
+        if (!entry->second.starts_with("$scram-")) return;
+        const ScramHash hash =
+            entry->second.starts_with("$scram-sha-256") ? ScramHash::Sha256 : ScramHash::Sha512;
+        scram_users_[static_cast<std::size_t>(hash)] += step;
     };
     const cluster::UserTable none;
     const cluster::UserTable& before = earlier != nullptr ? *earlier->table_ : none;
@@ -27,13 +27,14 @@ ClusterUsers::ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint
         without_password_ = earlier->without_password_;
         with_password_ = earlier->with_password_;
     }
-    before.scan_unshared(*table_, counter(-1));
-    table_->scan_unshared(before, counter(1));
+    table_->entries().changes_since(before.entries(), [&](const Entry* was, const Entry* is) {
+        count(was, -1);
+        count(is, 1);
+    });
     if (size() == 0 || lookup(with_password_)) return;
-    table_->scan("", [this](const cluster::UserTable::Entry& entry) {
-        if (!cluster::is_user(entry.first) || !has_password(entry.second)) return true;
-        with_password_ = entry.first;
-        return false;
+    table_->scan_users({}, {}, [this](const Entry& entry) {
+        if (has_password(entry.second)) with_password_ = entry.first;
+        return !has_password(entry.second);
     });
 }
 
@@ -81,7 +82,7 @@ std::optional<PasswordUser> ClusterUsers::lookup(std::string_view name) const {
     return user;
 }
 
-// Asked for every client after each change, so it seldom parses.
+// Asked for every client at a reload, so it seldom parses.
 std::optional<bool> ClusterUsers::holds(const Proof& proof) const {
     const std::string* const text = entry_of(proof.username);
     if (text == nullptr) return std::nullopt;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "broker/security/affected_by.h"
 #include "broker/security/cluster_bans.h"
 #include "broker/security/settings_hook.h"
 #include "proto/base/hash.h"
@@ -35,23 +36,32 @@ Status CredentialStore::open(const CredentialState* carried) {
         hook_ = std::move(opened).value();
     }
     start_passwords(config);
-    join_bans();
+    use_cluster_users();
     watch_token_keys(config);
     if (key_url_ != nullptr && carried == nullptr) key_url_->await_first();
-    refresh(parts_.cluster.records());
+    AffectedClients nobody_yet;
+    refresh(parts_.cluster.records(), nobody_yet);
     return {};
 }
 
-bool CredentialStore::refresh(const cluster::BrokerRecords& records) {
-    if (records.rules != nullptr) taken_users_ = records.users;
-    const bool users = use_cluster_users();
+bool CredentialStore::refresh(const cluster::BrokerRecords& records, AffectedClients& affected) {
+    const bool changed = records.rules != nullptr && records.users != taken_users_;
+    if (changed) {
+        if (taken_users_ != nullptr) {
+            add_affected_logins(*taken_users_, *records.users, affected);
+        } else {
+            affected.add_everybody();
+        }
+        taken_users_ = records.users;
+        tenants_ = taken_users_->tenants();
+        queues_ = taken_users_->queues();
+        use_cluster_users();
+    }
     lines_.follow(auth_.files.chain);
     login_mark_.follow(parts_.config);
-    const bool bans = use_cluster_bans();
-    const bool tenants = use_tenants();
-    const auto queues = queues_;
-    if (taken_users_ != nullptr) queues_ = cluster::QueueTable::read(*taken_users_, queues);
-    return use_token_keys() || users || bans || tenants || queues_ != queues;
+    if (!use_token_keys()) return changed;
+    affected.add_everybody();
+    return true;
 }
 
 void CredentialStore::resume_clients() {
@@ -119,46 +129,13 @@ bool CredentialStore::use_token_keys() {
     return true;
 }
 
-bool CredentialStore::use_cluster_users() {
-    if (auth_.files.chain == nullptr) return false;
-    const auto& users = taken_users_;
-    if (users == nullptr || (cluster_users_ != nullptr && cluster_users_->table() == users.get()))
-        return false;
-    cluster_users_ = std::make_shared<const ClusterUsers>(users, parts_.seed, cluster_users_.get(),
-                                                          !parts_.config.auth.cluster_users,
-                                                          node_of(parts_.cluster.incarnation()));
+void CredentialStore::use_cluster_users() {
+    bans_ = joined_bans(auth_.files.bans, taken_users_);
+    if (auth_.files.chain == nullptr || taken_users_ == nullptr) return;
+    cluster_users_ = std::make_shared<const ClusterUsers>(
+        taken_users_, parts_.seed, cluster_users_.get(), !parts_.config.auth.cluster_users,
+        node_of(parts_.cluster.incarnation()));
     auth_.files.chain = auth_.files.chain->with_cluster_users(cluster_users_);
-    return true;
-}
-
-bool CredentialStore::use_cluster_bans() {
-    const auto& users = taken_users_;
-    if (users == nullptr) return false;
-    ClusterBans fresh = bans_among(*users);
-    if (fresh == cluster_bans_) return false;
-    cluster_bans_ = std::move(fresh);
-    join_bans();
-    return true;
-}
-
-bool CredentialStore::use_tenants() {
-    if (taken_users_ == nullptr) return false;
-    auto fresh = TenantTable::read(*taken_users_, tenants_);
-    return std::exchange(tenants_, fresh) != fresh;
-}
-
-void CredentialStore::join_bans() {
-    bans_ = auth_.files.bans;
-    if (cluster_bans_.empty()) return;
-    BanList all = bans_ != nullptr ? *bans_ : BanList();
-    for (const auto& [banned, until] : cluster_bans_) {
-        if (banned.user) {
-            all.add_user(banned.name, until);
-        } else {
-            all.add_client(banned.name, until);
-        }
-    }
-    bans_ = std::make_shared<const BanList>(std::move(all));
 }
 
 void CredentialStore::rehash(const std::string& user, std::string_view password) const {
@@ -235,7 +212,6 @@ bool CredentialStore::reload_auth(Config& config) {
         fresh.chain = fresh.chain->with_token_keys(auth_.files.chain->token_keys());
     if (config.auth.jwt.issuer != parts_.config.auth.jwt.issuer) auth_.token_keys = nullptr;
     auth_.files = std::move(fresh);
-    join_bans();
     if (hook_ != nullptr) {
         hook_->set_headers(auth_.files.hook_headers).ignore_because("they were checked when read");
         hook_->forget();

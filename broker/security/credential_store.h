@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/access/affected_clients.h"
 #include "broker/auth/key_url.h"
 #include "broker/auth/secret.h"
 #include "broker/auth/work_pool.h"
@@ -50,9 +51,9 @@ class CredentialStore {
     [[nodiscard]] Status open(const CredentialState* carried);
     // False when some file could not be read: then `config` says what is in use.
     [[nodiscard]] bool reload_auth(Config& config);
-    // Takes the cluster's users, bans, tenants and queues, and the latest JWKS. False: none has
-    // changed.
-    bool refresh(const cluster::BrokerRecords& records);
+    // Takes the cluster's users, bans, tenants and queues, and the latest JWKS, and adds the
+    // clients whose logins that concerns. False: none has changed.
+    bool refresh(const cluster::BrokerRecords& records, AffectedClients& affected);
     // Of clients that waited for a JWKS fetch. Requires: the loops were sent what refresh() took.
     void resume_clients();
     void stop();
@@ -78,11 +79,8 @@ class CredentialStore {
 
   private:
     [[nodiscard]] AuthSecrets auth_secrets() const;
-    // Those that refresh() has taken; false: they are in use already.
-    bool use_cluster_users();
-    bool use_cluster_bans();
-    bool use_tenants();
-    void join_bans();
+    // Joins the users and bans that refresh() has taken with those of the files.
+    void use_cluster_users();
     // Keys of tokens behind a URL: fetched from now on, by another thread.
     void watch_token_keys(const Config& config);
     // Those that came last; false: they are in use already, or there is no such URL.
@@ -97,7 +95,6 @@ class CredentialStore {
     // Null until this node's copy of `meta` has reached this start of the node. From then on the
     // users never go back to an earlier state, also not while the copy is renewed.
     std::shared_ptr<const cluster::MetaUsers> taken_users_;
-    ClusterBans cluster_bans_;
     std::shared_ptr<const BanList> bans_;
     std::shared_ptr<const TenantTable> tenants_;
     std::shared_ptr<const cluster::QueueTable> queues_;

@@ -123,9 +123,8 @@ RuleFindings find_in_rules(const AccessRules* rules, const QueueRules* queues,
 std::vector<std::string> open_tenant_warnings(const AccessRules& rules,
                                               const TenantTable* tenants) {
     std::vector<std::string> warnings;
-    if (tenants == nullptr) return warnings;
-    const auto first_open = std::ranges::find_if(tenants->all(), is_marked_open);
-    if (first_open == tenants->all().end()) return warnings;
+    if (tenants == nullptr || tenants->open().empty()) return warnings;
+    const auto first_open = tenants->open().begin();
     // A deny for a tenant shows that its author knows of the mark.
     std::set<std::string_view> told;
     bool any_allows = false;

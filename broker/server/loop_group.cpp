@@ -16,6 +16,15 @@ namespace {
 constexpr std::chrono::seconds kRulesLimit{5};
 constexpr std::chrono::milliseconds kRulesPoll{5};
 
+void count_down_after_review(FrontEnd& loop,
+                             const std::shared_ptr<std::atomic<std::size_t>>& left) {
+    if (loop.authenticator().reviewing()) {
+        loop.post([&loop, left] { count_down_after_review(loop, left); });
+    } else {
+        left->fetch_sub(1);
+    }
+}
+
 Result<std::vector<std::unique_ptr<UdpHandler>>> make_udp_handlers(std::span<UdpHost* const> hosts,
                                                                    const ListenerConfig& config) {
     if (!config.url.mqttsn()) return quic::make_servers(hosts, config.quic);
@@ -125,7 +134,7 @@ void LoopGroup::close() {
 
 bool LoopGroup::loops_are_through() const {
     const auto left = std::make_shared<std::atomic<std::size_t>>(loops_.size());
-    post([left](FrontEnd&) { left->fetch_sub(1); });
+    post([left](FrontEnd& loop) { count_down_after_review(loop, left); });
     const auto deadline = node_.clock.now() + kRulesLimit;
     while (left->load() > 0) {
         if (node_.clock.now() >= deadline) return false;

@@ -35,7 +35,8 @@ class LoopGroup {
         for (FrontEnd* front_end : front_ends_)
             front_end->post([front_end, work] { work(*front_end); });
     }
-    // Whether each loop has done all that it was posted, within some seconds.
+    // Whether each loop has done all that it was posted within some seconds, and has ended every
+    // client whose login no longer holds (G9).
     [[nodiscard]] bool loops_are_through() const;
     // Waits a moment for shards to commit the grants that new rules give to connected clients.
     void await_grants() const;

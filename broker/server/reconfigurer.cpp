@@ -73,7 +73,8 @@ void Reconfigurer::add_orders(OwnFacts& facts) {
 // The stores were opened one after the other, and an apply may have come between.
 Reconfigurer::Reconfigurer(NodeContext& node, const Parts& parts)
     : node_(node), parts_(parts), snapshot_{node.config, parts.held} {
-    take_rights(parts_.cluster.records());
+    AffectedClients nobody_yet;
+    take_rights(parts_.cluster.records(), nobody_yet);
 }
 
 void Reconfigurer::follow_orders() {
@@ -240,9 +241,9 @@ bool Reconfigurer::loops_have_rules() {
     return false;
 }
 
-bool Reconfigurer::take_rights(const cluster::BrokerRecords& records) {
+bool Reconfigurer::take_rights(const cluster::BrokerRecords& records, AffectedClients& logins) {
     const bool new_origins = parts_.connectors.follow(records.connectors);
-    const bool new_users = parts_.credentials.refresh(records);
+    const bool new_users = parts_.credentials.refresh(records, logins);
     const bool new_rules = parts_.acl.take_cluster_rules(records) && parts_.acl.renew_rules();
     const bool new_marks = parts_.acl.follow_tenants(parts_.credentials.tenants());
     return new_origins || new_users || new_rules || new_marks;
@@ -251,9 +252,11 @@ bool Reconfigurer::take_rights(const cluster::BrokerRecords& records) {
 // What changes while this goes on is seen by the next call: it has woken the main thread again.
 void Reconfigurer::follow_rights() {
     const cluster::BrokerRecords records = parts_.cluster.records();
-    const auto& [users, rules, connectors, staging] = records;
+    const auto& users = records.users;
+    const auto& rules = records.rules;
+    const auto& connectors = records.connectors;
     const uint64_t version = parts_.acl.version();
-    if (take_rights(records)) apply_limits();
+    if (AffectedClients logins; take_rights(records, logins)) tell_loops(logins);
     follow_logins();
     parts_.credentials.resume_clients();
     if (node_.config.auth.hook.checks_access()) {
@@ -342,17 +345,22 @@ void Reconfigurer::apply_limits() {
         listeners[i]->set_connections_max(node_.config.listeners[i].max_connections);
         listeners[i]->set_allow_from(node_.config.listeners[i].allow_from);
     }
-    node_.status.tenants.follow(parts_.credentials.tenants());
-    // No client may meet the new rules with its old groups, or the other way round.
-    parts_.loops.post([options = loop_options(), rules = parts_.acl.rules(),
-                       version = parts_.acl.version()](FrontEnd& loop) {
-        loop.reconfigure(options);
-        if (loop.rules_version() != version) loop.set_rules(rules, version);
-    });
-    note_will_rights();
+    tell_loops(AffectedClients::everybody());
     parts_.acl.follow_options();
     parts_.connectors.hold_all(node_.config.node.hold_connectors);
     parts_.cluster.set_client_events(node_.config.events.clients, node_.config.events.online);
+}
+
+void Reconfigurer::tell_loops(const AffectedClients& logins) {
+    node_.status.tenants.follow(parts_.credentials.tenants());
+    // No client may meet the new rules with its old groups, or the other way round.
+    parts_.loops.post([options = loop_options(), rules = parts_.acl.rules(),
+                       version = parts_.acl.version(), logins,
+                       ruled = AffectedClients::everybody()](FrontEnd& loop) {
+        loop.reconfigure(options, logins);
+        if (loop.rules_version() != version) loop.set_rules(rules, version, ruled);
+    });
+    note_will_rights();
 }
 
 }  // namespace quorate::broker

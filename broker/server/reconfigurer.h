@@ -73,10 +73,13 @@ class Reconfigurer {
     [[nodiscard]] bool use_rules();
     // Waits for them, and logs a stalled one.
     [[nodiscard]] bool loops_have_rules();
-    // Gives them to the stores, but not to the loops. False: nothing has changed.
-    bool take_rights(const cluster::BrokerRecords& records);
-    // The loops get the options, the users and the rules in one step.
+    // Gives them to the stores, but not to the loops, and adds the clients whose logins they
+    // concern. False: nothing has changed.
+    bool take_rights(const cluster::BrokerRecords& records, AffectedClients& logins);
+    // After the configuration has changed. It includes tell_loops(), for all clients.
     void apply_limits();
+    // The loops get the options, the users and the rules in one step.
+    void tell_loops(const AffectedClients& logins);
 
     NodeContext& node_;
     const Parts parts_;

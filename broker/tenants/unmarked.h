@@ -14,7 +14,7 @@ namespace quorate::broker {
 
 // `tenants` may be null.
 [[nodiscard]] inline bool awaits_marks(const TenantTable* tenants) {
-    return tenants != nullptr && std::ranges::any_of(tenants->all(), awaits_mark, &Tenant::record);
+    return tenants != nullptr && !tenants->unmarked().empty();
 }
 
 }  // namespace quorate::broker

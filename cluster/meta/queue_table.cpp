@@ -1,6 +1,5 @@
 #include "cluster/meta/queue_table.h"
 
-#include <algorithm>
 #include <charconv>
 
 #include <fmt/format.h>
@@ -59,21 +58,8 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
     return record;
 }
 
-QueueTable::Shared QueueTable::read(const UserTable& records, Shared earlier) {
-    std::vector<QueueRecord> found;
-    records.scan(kQueueKeyPrefix, [&found](const UserTable::Entry& entry) {
-        auto record = QueueRecord::parse(entry.first, entry.second);
-        if (record) found.push_back(std::move(*record));
-        return entry.first.starts_with(kQueueKeyPrefix);
-    });
-    if (earlier != nullptr && found == earlier->records_) return earlier;
-    // style-exempt(shared_ptr): see QueueTable::Shared
-    return std::make_shared<const QueueTable>(std::move(found));
-}
-
-const QueueRecord* QueueTable::find(std::string_view name) const {
-    const auto found = std::ranges::lower_bound(records_, name, std::less<>(), &QueueRecord::name);
-    return found != records_.end() && found->name == name ? &*found : nullptr;
+QueueTable::Shared QueueTable::read(const UserTable& records, Shared) {  // TRANSIT
+    return records.queues();
 }
 
 const QueueRecord* QueueTable::of_group(std::string_view share_name,

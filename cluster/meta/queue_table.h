@@ -10,21 +10,20 @@
 // otherwise 1. The second form is for a CrossTenant other than Unmarked, and needs
 // Feature::ClosedRights.
 //
-// Pure. Thread: any; immutable. Errors: a malformed text yields no record. Spec: G18, R-17.
+// Pure. Thread: any; immutable once shared. Errors: a malformed text yields no record. Spec: G18, R-17.
 #pragma once
 
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "cluster/meta/shared_set.h"
 #include "cluster/sessions/queue_settings.h"
 
 namespace quorate::cluster {
 
-class UserTable;
+class UserTable;  // TRANSIT
 
 inline constexpr std::string_view kQueueKeyPrefix = "#queue ";
 
@@ -48,20 +47,22 @@ class QueueTable {
     // style-exempt(shared_ptr): loops and workers read it for as long as each needs it
     using Shared = std::shared_ptr<const QueueTable>;
 
-    // Requires: the names are sorted and unique.
-    explicit QueueTable(std::vector<QueueRecord> records) : records_(std::move(records)) {}
+    using Queues = SharedSet<QueueRecord, &QueueRecord::name>;
 
-    // Returns `earlier` if nothing has changed, and never null.
-    [[nodiscard]] static Shared read(const UserTable& records, Shared earlier = nullptr);
+    [[nodiscard]] static Shared read(const UserTable& records, Shared earlier = nullptr);  // TRANSIT
 
-    [[nodiscard]] std::span<const QueueRecord> all() const { return records_; }
+    // These two require that the table is not shared yet.
+    void put(QueueRecord record) { records_.put(std::move(record)); }
+    void erase(std::string_view name) { records_.erase(name); }
+
+    [[nodiscard]] const Queues& all() const { return records_; }
     // These return null if there is no such queue. of_group() also accepts its dead-letter group.
-    [[nodiscard]] const QueueRecord* find(std::string_view name) const;
+    [[nodiscard]] const QueueRecord* find(std::string_view name) const { return records_.find(name); }
     [[nodiscard]] const QueueRecord* of_group(std::string_view share_name,
                                               std::string_view filter) const;
 
   private:
-    std::vector<QueueRecord> records_;
+    Queues records_;
 };
 
 }  // namespace quorate::cluster

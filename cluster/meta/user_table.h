@@ -1,5 +1,6 @@
-// Holds the users in `meta`, sorted by name. A change creates a new table that shares all pages
-// that it does not touch, so it costs about the same however many users there are.
+// Holds the users in `meta`, sorted by name. A change creates a new table that shares all that
+// it does not touch, so it costs about the same however many users there are. The table also keeps
+// the tenants and queues parsed, so that no reader has to.
 //
 // Names that begin with # are not users: brokers keep bans, tokens, tenants and queues under them.
 // So is the tombstone of a removed user, which `meta` itself writes from level 18 on:
@@ -20,7 +21,14 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/meta/shared_set.h"
+
+namespace quorate::broker { class TenantTable; }  // TRANSIT
+
 namespace quorate::cluster {
+
+class QueueTable;
+using broker::TenantTable;  // TRANSIT
 
 struct TextChange {
     std::string_view name;
@@ -46,38 +54,42 @@ inline constexpr std::string_view kLoginsKey = "#logins";
 class UserTable {
   public:
     using Entry = std::pair<std::string, std::string>;  // name and text
+    using Entries = SharedSet<Entry, &Entry::first>;
 
     [[nodiscard]] UserTable with(std::span<const TextChange> changes) const;
-    // Adds an entry in place. Requires: the table is not shared yet, and `name` sorts last.
+    // Adds an entry in place. Requires: the table is not shared yet.
     void append(std::string_view name, std::string_view text);
 
     // Returns the text stored under `name`, or null if there is none.
     [[nodiscard]] const std::string* find(std::string_view name) const;
     [[nodiscard]] bool contains(std::string_view name) const { return find(name) != nullptr; }
-    [[nodiscard]] std::size_t size() const { return size_; }
-    [[nodiscard]] bool empty() const { return size_ == 0; }
+    [[nodiscard]] std::size_t size() const { return entries_.size(); }
+    [[nodiscard]] bool empty() const { return entries_.empty(); }
     [[nodiscard]] std::size_t user_count() const { return users_; }
     // Of tombstones. Each takes a user's place in the limit.
     [[nodiscard]] std::size_t removed_count() const { return removed_; }
     // Visits entries in order, from the first name not below `from`, until `visit` returns false.
     void scan(std::string_view from, const std::function<bool(const Entry&)>& visit) const;
-    // Visits the entries of those pages that this table does not share with `other`.
-    void scan_unshared(const UserTable& other,
-                       const std::function<void(const Entry&)>& visit) const;
+    [[nodiscard]] const Entries& entries() const { return entries_; }
+    // Each of these two is the same object until one of its records changes.
+    // style-exempt(shared_ptr): null if there is no tenant and no tombstone of one.
+    [[nodiscard]] std::shared_ptr<const TenantTable> tenants() const { return tenants_; }
+    // style-exempt(shared_ptr): never null.
+    [[nodiscard]] std::shared_ptr<const QueueTable> queues() const;
+    // As scan(), but only the users, or those of `tenant` unless that is empty.
+    void scan_users(std::string_view tenant, std::string_view from,
+                    const std::function<bool(const Entry&)>& visit) const;
     // Returns an arbitrary user, chosen by `hash`. Requires: user_count() > 0.
     [[nodiscard]] const Entry& pick_user(uint64_t hash) const;
 
   private:
-    using Page = std::vector<Entry>;  // never empty
-    static constexpr std::size_t kPageMax = 512;
-
-    // Returns the index of the page where `name` is or belongs. Requires: !empty().
-    [[nodiscard]] std::size_t page_of(std::string_view name) const;
     void apply(const TextChange& change);
 
-    // style-exempt(shared_ptr): tables on many threads share the pages.
-    std::vector<std::shared_ptr<Page>> pages_;
-    std::size_t size_ = 0;
+    Entries entries_;
+    SharedSet<std::string, std::identity{}> members_;  // TENANT,NAME for each user in a tenant
+    // style-exempt(shared_ptr): tables on many threads share them.
+    std::shared_ptr<TenantTable> tenants_;
+    std::shared_ptr<QueueTable> queues_;  // style-exempt(shared_ptr): the same; null if empty
     std::size_t users_ = 0;
     std::size_t removed_ = 0;
 };

@@ -29,7 +29,7 @@ void add_prefix_problem(const TenantReport& report, v1::OverviewReply& out) {
     const auto literal = [](const Tenant& each) {
         return mqtt::has_placeholder(each.record.prefix);
     };
-    const std::span<const Tenant> all = report.tenants->all();
+    const TenantTable::Tenants& all = report.tenants->all();
     const auto first = std::ranges::find_if(all, literal);
     if (first == all.end()) return;
     std::string text =
@@ -201,8 +201,10 @@ void add_tenant_problem(const TenantReport& report, v1::OverviewReply& out) {
     std::size_t full = 0;
     std::string text;
     std::string_view first;
-    for (std::size_t at = 0; at < report.uses.size(); ++at) {
-        const mqtt::TenantRecord& record = report.tenants->all()[at].record;
+    if (report.uses.empty()) return;
+    auto tenant = report.tenants->all().begin();
+    for (std::size_t at = 0; at < report.uses.size(); ++at, ++tenant) {
+        const mqtt::TenantRecord& record = tenant->record;
         const mqtt::TenantQuota& quota = report.uses[at].fullest(record.quotas);
         if (report.uses[at].filled(quota, record.quotas) < 1 || ++full > 1) continue;
         first = record.name;

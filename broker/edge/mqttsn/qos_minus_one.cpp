@@ -129,8 +129,7 @@ bool QosMinusOne::submit(const Message& message, std::string_view topic) {
 
 bool QosMinusOne::banned(const PeerAddress& source) const {
     const BanList* bans = front_end().context().options.bans.get();
-    return bans != nullptr && bans->size() != 0 &&
-           bans->holds(user_, {}, source, SystemClock().wall());
+    return bans != nullptr && bans->holds(user_, {}, source, SystemClock().wall());
 }
 
 bool QosMinusOne::log_in() {

@@ -12,41 +12,70 @@ constexpr uint32_t kCallsBeforeWarning = 100;
 
 }  // namespace
 
-QueueReconciler::Settings QueueReconciler::wanted_settings(const QueueDefinitions::Known& known,
-                                                           ShardRules rules) const {
-    Settings wanted;
-    for (const QueueRecord& record : known.table->all()) {
-        const auto want = [&](std::string group, QueueSettings settings) {
-            settings.cluster = known.cluster;
-            if (shard_of_group(group, identity_.layout) == identity_.shard)
-                wanted.emplace(std::move(group), settings);
-        };
-        QueueSettings letters{.limits = record.settings.limits,
-                              .dead_letters = true,
-                              .chosen = record.settings.chosen};
-        const QueuePolicy policy = record.settings.limits.policy;
-        const bool kept = rules >= ShardRules::KeptMessages &&
-                          (policy == QueuePolicy::Pace || policy == QueuePolicy::Reject);
-        letters.limits.policy = kept ? QueuePolicy::Pace : QueuePolicy::DropOldest;
-        letters.cross_tenant = record.settings.cross_tenant;  // Their holds need it.
-        want(record.group(), record.settings);
-        want(dead_letter_group(record.group()), letters);
+QueueReconciler::Wanted QueueReconciler::wanted_settings(const QueueDefinitions::Known& known,
+                                                         ShardRules rules) const {
+    Wanted wanted;
+    const auto is_own = [this](const std::string& group) {
+        return shard_of_group(group, identity_.layout) == identity_.shard;
+    };
+    const auto drop = [&](std::string group) {
+        if (is_own(group)) wanted.try_emplace(std::move(group));
+    };
+    const auto want = [&](const std::string& group, QueueSettings settings) {
+        settings.cluster = known.cluster;
+        if (is_own(group)) wanted[group] = settings;
+    };
+    const QueueTable none;
+    const bool anew = followed_.table == nullptr || followed_.cluster != known.cluster ||
+                      followed_rules_ != rules;
+    if (anew) {
+        for (const auto& each : *proposed_)
+            wanted.try_emplace(each.first);
     }
+    for (const std::string& group : restored_)
+        wanted.try_emplace(group);
+    const QueueTable& before = anew ? none : *followed_.table;
+    known.table->all().changes_since(
+        before.all(), [&](const QueueRecord* was, const QueueRecord* is) {
+            if (was != nullptr) {
+                drop(was->group());
+                drop(dead_letter_group(was->group()));
+            }
+            if (is == nullptr) return;
+            const QueueRecord& record = *is;
+            QueueSettings letters{.limits = record.settings.limits,
+                                  .dead_letters = true,
+                                  .chosen = record.settings.chosen};
+            const QueuePolicy policy = record.settings.limits.policy;
+            const bool kept = rules >= ShardRules::KeptMessages &&
+                              (policy == QueuePolicy::Pace || policy == QueuePolicy::Reject);
+            letters.limits.policy = kept ? QueuePolicy::Pace : QueuePolicy::DropOldest;
+            letters.cross_tenant = record.settings.cross_tenant;  // Their holds need it.
+            want(record.group(), record.settings);
+            want(dead_letter_group(record.group()), letters);
+        });
     return wanted;
 }
 
 bool QueueReconciler::follow(const QueueDefinitions::Known& known, const ShardState& state,
                              const Propose& propose, ShardRules rules) {
-    Settings wanted = wanted_settings(known, rules);
     const bool first = !proposed_;
     if (first) proposed_ = state.declared_queues();
-    std::erase_if(deleted_, [&wanted](const auto& each) { return wanted.contains(each.first); });
+    const Wanted wanted = wanted_settings(known, rules);
+    followed_ = known;
+    followed_rules_ = rules;
+    for (const auto& [group, settings] : wanted) {
+        if (settings) deleted_.erase(group);
+    }
     end_deleted(state, propose);
     const std::set<std::string, std::less<>> restored = std::exchange(restored_, {});
-    for (const auto& [group, settings] : *proposed_) {
+    for (const auto& [group, defined] : wanted) {
+        const auto found = proposed_->find(group);
+        if (defined || found == proposed_->end()) continue;
+        const QueueSettings settings = found->second;
+        proposed_->erase(found);
         // An administrator has discarded it, so a definition has to declare it anew.
         if (restored.contains(group) && state.group_queue(group).declared == nullptr) continue;
-        if (wanted.contains(group)) continue;
         if (settings.cluster == known.cluster || mutated(RuleMutant::RestoredQueueDeleted)) {
             const bool keeps =
                 rules >= ShardRules::KeptMessages && settings.cluster == known.cluster;
@@ -56,7 +85,7 @@ bool QueueReconciler::follow(const QueueDefinitions::Known& known, const ShardSt
         }
         // Another cluster declared the queue, so it came with a restore. Its definition is missing
         // but was never deleted here, so its messages stay.
-        wanted.emplace(group, settings);
+        proposed_->emplace(group, settings);
         restored_.insert(group);
         if (!first || settings.dead_letters) continue;
         log_.warn({"queue_definition_missing",
@@ -64,10 +93,11 @@ bool QueueReconciler::follow(const QueueDefinitions::Known& known, const ShardSt
                   {{"group", group}});
     }
     for (const auto& [group, settings] : wanted) {
-        const auto found = proposed_->find(group);
-        if (found == proposed_->end() || found->second != settings) propose({group, settings});
+        if (!settings) continue;
+        const auto [found, is_new] = proposed_->try_emplace(group, *settings);
+        if (is_new || std::exchange(found->second, *settings) != *settings)
+            propose({group, *settings});
     }
-    proposed_ = std::move(wanted);
     return std::exchange(rules_version_, known.rules_version) != known.rules_version;
 }
 

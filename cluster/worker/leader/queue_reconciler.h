@@ -60,6 +60,7 @@ class QueueReconciler {
     // Call it when this node begins to lead the shard.
     void start() {
         proposed_.reset();
+        followed_ = {};
         deleted_.clear();
         restored_.clear();
     }
@@ -76,9 +77,11 @@ class QueueReconciler {
     }
 
   private:
-    using Settings = std::map<std::string, QueueSettings>;
-    [[nodiscard]] Settings wanted_settings(const QueueDefinitions::Known& known,
-                                           ShardRules rules) const;
+    using Wanted = std::map<std::string, std::optional<QueueSettings>>;  // unset: no definition
+    // The groups of this shard that may differ from `proposed_`: all of them after an election,
+    // and otherwise those whose definitions have changed since the last call.
+    [[nodiscard]] Wanted wanted_settings(const QueueDefinitions::Known& known,
+                                         ShardRules rules) const;
     void end_deleted(const ShardState& state, const Propose& propose);
 
     ShardState::Identity identity_;
@@ -87,6 +90,8 @@ class QueueReconciler {
     std::optional<std::map<std::string, QueueSettings>> proposed_;
     std::map<std::string, uint32_t, std::less<>> deleted_;  // with the calls since their deletion
     std::set<std::string, std::less<>> restored_;
+    QueueDefinitions::Known followed_;  // by `proposed_`, with these rules
+    ShardRules followed_rules_ = kShardRules;
     uint64_t rules_version_ = 0;
 };
 

@@ -200,7 +200,7 @@ TEST_CASE("Queue rules keep the accounts of tenants apart", "[tenants]") {
 TEST_CASE("A tombstone owns its names, and is no tenant", "[tenants]") {
     const TenantTable table{{{.name = "acme", .prefix = "t/a/", .removed = true}, {"bolt", "b/"}}};
     REQUIRE(table.tombstones().size() == 1);
-    const Tenant* const tombstone = table.tombstones().data();
+    const Tenant* const tombstone = &*table.tombstones().begin();
     CHECK(table.find("acme") == nullptr);
     CHECK(table.all().size() == 1);
     CHECK(table.find("bolt") == table.all().data());

@@ -58,8 +58,7 @@ TEST_CASE("The log names a wrong password, and the client is not told more than 
 }
 
 TEST_CASE("The log names a ban, at CONNECT and of a connected client") {
-    const auto bans = std::make_shared<BanList>();
-    bans->add_client("c", BanList::Time::max());
+    const auto bans = std::make_shared<BanList>(BanList::parse("client c\n", "bans").value());
     FrontEndOptions options = FrontEndRig::anonymous();
     options.bans = bans;
     FrontEndRig rig;

@@ -179,7 +179,7 @@ TEST_CASE("A queue without a definition is deleted, unless another cluster has d
     const auto deletions = [&](uint64_t cluster) {
         QueueReconciler reconciler({ShardId(0), {1, 0}}, log);
         uint32_t count = 0;
-        reconciler.follow({QueueTable::read({}), cluster}, shard.state,
+        reconciler.follow({std::make_shared<const QueueTable>(), cluster}, shard.state,
                           [&count](const DeclareQueue& each) { count += each.settings ? 0U : 1U; });
         return count;
     };

@@ -198,9 +198,13 @@ TEST_CASE("A table of users equals a map, and its earlier versions stay as they 
         REQUIRE((texts_of(table) == before && texts_of(next) == model));
         REQUIRE(next.user_count() == model.size());
         MetaTexts replayed = before;
-        table.scan_unshared(next, [&](const auto& entry) { replayed.erase(entry.first); });
-        if (names.size() == 1) CHECK(before.size() - replayed.size() <= 512);
-        next.scan_unshared(table, [&](const auto& entry) { replayed.insert(entry); });
+        const std::size_t looked =
+            next.entries().changes_since(table.entries(), [&](const auto* was, const auto* is) {
+                REQUIRE((was == nullptr || is == nullptr || *was != *is));
+                if (was != nullptr) REQUIRE(replayed.erase(was->first) == 1);
+                if (is != nullptr) REQUIRE(replayed.insert(*is).second);
+            });
+        if (names.size() == 1) CHECK(looked <= 512);
         REQUIRE(replayed == model);
         table = next;
     }

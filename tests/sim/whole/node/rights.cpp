@@ -45,7 +45,7 @@ void Rights::follow() {
     known.rules = *rules;
     wills_.set(std::move(known));
     ++version_;
-    const auto queues = cluster::QueueTable::read(*view.state->users(), queues_.get().table);
+    const auto queues = view.state->users()->queues();
     // Runs without a queue keep the schedules that their seeds had before queues existed.
     if ((queues_.get().table != nullptr || !queues->all().empty()) &&
         queues_.set({queues, view.state->cluster_id(), version_}))
