@@ -279,7 +279,7 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
     if (has_condition(request)) {
         v1::ClusterStatusReply status;
         if (auto refusal = call({"Admin.ClusterStatus"}, status)) return refusal;
-        if (!cluster::allows(status.feature_level(), cluster::Feature::ClosedRights))
+        if (!cluster::allows(status.feature_level(), cluster::Feature::Revisions))
             return Refusal{ExitCode::Conflict,
                            fmt::format("a write with a revision needs feature level 18, and the "
                                        "cluster has level {}; upgrade all nodes first",
