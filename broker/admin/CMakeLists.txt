@@ -6,7 +6,7 @@ configure_file(status_html.cpp.in status_html.cpp @ONLY)
 target_sources(broker_admin PRIVATE
     admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp
     clients/client_search.cpp clients/client_selection.cpp clients/delivery_verdict.cpp
-    clients/near_miss.cpp clients/node_survey.cpp clients/ranked_page.cpp connector_views.cpp
+    clients/near_miss.cpp clients/ranked_page.cpp connector_views.cpp
     histories/history_source.cpp histories/recorded_message.cpp histories/replay_step.cpp
     method_table.cpp metrics_text.cpp node_asker.cpp
     owner_survey.cpp node_views.cpp overview/certificate_problems.cpp
@@ -18,7 +18,7 @@ target_sources(broker_admin PRIVATE
     services/call_queue.cpp services/change_wait.cpp apply/ownership.cpp apply/stage_builder.cpp
     apply/switch_call.cpp services/apply_service.cpp services/connector_wait.cpp
     services/client_service.cpp services/connector_choice.cpp services/connector_service.cpp
-    services/connector_trial.cpp services/dead_letter_calls.cpp services/gathering.cpp
+    services/connector_trial.cpp services/dead_letter_calls.cpp shard_walk.cpp
     services/hash_samples.cpp services/health_service.cpp services/history_service.cpp
     services/leader_moves.cpp services/message_service.cpp services/node_service.cpp
     services/overview_service.cpp services/queue_browser.cpp services/retained_sweep.cpp

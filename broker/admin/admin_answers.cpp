@@ -1,8 +1,11 @@
 #include "broker/admin/admin_answers.h"
 
+#include <algorithm>
+
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/admin.pb.h>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "proto/base/number.h"
@@ -74,9 +77,25 @@ grpc::Status cancelled() {
     return {grpc::StatusCode::CANCELLED, "the caller cancelled the request"};
 }
 
-void fill(const NodeAnswer& from, v1::MissingNode& to) {
-    to.set_node(from.node.value());
-    to.set_why(from.bytes.ok() ? "the node sent an invalid response" : from.bytes.error().message);
+std::vector<NodeSummary> chosen(const ClusterSummary& summary, const std::string& name) {
+    const NodeSummary* named = find_node(summary, name);
+    std::vector<NodeSummary> out;
+    for (const NodeSummary& each : summary.nodes) {
+        if (name.empty() ? each.state != cluster::NodeState::Gone : &each == named)
+            out.push_back(each);
+    }
+    return out;
+}
+
+const GroupSummary* group_of_shard(const ClusterSummary& summary, ShardId shard) {
+    const auto found =
+        std::ranges::find(summary.groups, cluster::group_of(shard), &GroupSummary::group);
+    return found == summary.groups.end() ? nullptr : &*found;
+}
+
+std::string until_text(std::chrono::milliseconds until) {
+    if (until == std::chrono::milliseconds::max()) return "";
+    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(until.count() / 1000));
 }
 
 void fill(const ClusterSummary& from, v1::ClusterStatusReply& to) {

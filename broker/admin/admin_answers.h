@@ -4,7 +4,9 @@
 // Thread: any; functions. Errors: none.
 #pragma once
 
+#include <chrono>
 #include <string>
+#include <vector>
 
 #include "broker/admin/node_asker.h"
 #include "cluster/runtime/cluster.h"
@@ -15,7 +17,6 @@ class Status;
 namespace quorate::v1 {
 class ClusterStatusReply;
 class Group;
-class MissingNode;
 class Node;
 }  // namespace quorate::v1
 
@@ -32,8 +33,15 @@ void fill(const cluster::ClusterSummary& from, v1::ClusterStatusReply& to);
 // `stale`: of the summary that it is part of.
 void fill(const cluster::NodeSummary& from, bool stale, v1::Node& to);
 void fill(const cluster::GroupSummary& from, bool stale, v1::Group& to);
-// Requires: `from` has failed or cannot be parsed.
-void fill(const NodeAnswer& from, v1::MissingNode& to);
+
+// The one of that name or id, or without a name all that have not left.
+[[nodiscard]] std::vector<cluster::NodeSummary> chosen(const cluster::ClusterSummary& summary,
+                                                       const std::string& name);
+// Null: the summary does not list it.
+[[nodiscard]] const cluster::GroupSummary* group_of_shard(const cluster::ClusterSummary& summary,
+                                                          ShardId shard);
+// A time since the Unix epoch as RFC 3339; max() is empty.
+[[nodiscard]] std::string until_text(std::chrono::milliseconds until);
 
 // By id, or by name: of those that bear it, the one that is still there. Null: none.
 [[nodiscard]] const cluster::NodeSummary* find_node(const cluster::ClusterSummary& summary,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/admin/node_asker.h"
+#include "broker/admin/shard_walk.h"
 
 namespace grpc {
 class Status;
@@ -22,9 +23,7 @@ class ClientDisconnectReply;
 class ClientDisconnectRequest;
 class ClientListReply;
 class ClientListRequest;
-class ClientPage;
 class ClientShowReply;
-class MissingNode;
 }  // namespace quorate::v1
 
 namespace quorate::broker {
@@ -47,15 +46,8 @@ class ClientViews {
                                           v1::ClientDisconnectReply& reply) const;
 
   private:
-    // Where a list goes on: "node.loop.slot" for its reader.
-    struct Place {
-        uint32_t node = 0;
-        uint32_t loop = 0;
-        uint32_t slot = 0;
-    };
-    [[nodiscard]] static bool read(const std::string& text, Place& out);
-    // The next clients of a node; moves `place` on.
-    void add_page(const v1::ClientListRequest& request, uint32_t limit, Place& place,
+    // The next clients of a node; moves `walk` on.
+    void add_page(const v1::ClientListRequest& request, ShardWalk& walk,
                   v1::ClientListReply& reply) const;
     // Of durable sessions the shards know the queue.
     void complete(v1::ClientListReply& reply) const;

@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/admin/services/gathering.h"
+#include "broker/admin/admin_answers.h"
 #include "broker/admin_types/quotes.h"
 #include "broker/history/history_position.h"
 #include "proto/base/environment.h"

@@ -5,10 +5,13 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
+#include <quorate/v1/admin.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/shard_walk.h"
 
 namespace quorate::broker {
 namespace {
@@ -20,8 +23,7 @@ constexpr const char* kNodeTimedOut = "the request timed out";
 struct Gathered {
     std::mutex mutex;
     std::condition_variable changed;
-    std::vector<NodeAnswer> answers;  // guarded by mutex, as is
-    std::set<std::size_t> missing;    // indexes of answers
+    std::map<NodeId, Result<std::string>> answers;  // guarded by mutex
 };
 
 // gRPC reports a failed call in its own terms, such as "failed to connect to all addresses; last
@@ -48,54 +50,83 @@ bool may_be_tls_failure(const Result<std::string>& answer) {
 
 }  // namespace
 
-std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
-                                       const v1::NodeQuestion& question) const {
-    const std::string bytes = question.SerializeAsString();
-    std::vector<std::pair<NodeId, std::string>> questions;
-    questions.reserve(nodes.size());
-    for (const NodeId node : nodes)
-        questions.emplace_back(node, bytes);
-    return ask_each(questions);
+std::string why_absent(const cluster::NodeSummary& node) {
+    return node.name + (node.unreachable ? " is unreachable" : " is not running");
 }
 
-std::vector<NodeAnswer> NodeAsker::ask_each(
-    const std::vector<std::pair<NodeId, std::string>>& questions) const {
+Respondents::Respondents(const std::vector<cluster::NodeSummary>& members) {
+    for (const cluster::NodeSummary& each : members) {
+        if (each.unreachable) {
+            // It may be running, so a change that has to reach all running nodes fails.
+            lose(each.node, {ErrorCode::Unavailable, why_absent(each)});
+        } else if (each.running == Incarnation()) {
+            missing[each.node] = {ErrorCode::Unavailable, why_absent(each)};
+        } else {
+            answering.push_back(each.node);
+        }
+    }
+}
+
+void Respondents::lose(NodeId node, Error why) {
+    if (failure.ok())
+        failure = Error{why.code, fmt::format("node {}: {}", node.value(), why.message)};
+    std::erase(answering, node);
+    missing[node] = std::move(why);
+}
+
+void Respondents::name_missing(MissingNodes& out) const {
+    for (const auto& [node, why] : missing) {
+        if (std::ranges::contains(out, node.value(), &v1::MissingNode::node)) continue;
+        v1::MissingNode& added = *out.Add();
+        added.set_node(node.value());
+        added.set_why(why.message);
+    }
+}
+
+void Respondents::name_missing(MissingParts& out) const {
+    for (const auto& [node, why] : missing)
+        ListPart{.node = node}.name_missing(why.message, out);
+}
+
+Result<std::string> NodeAsker::exchange(NodeId node, const std::string& request) const {
+    return std::move(exchange(std::vector{node}, [&](NodeId) { return request; }).at(node));
+}
+
+std::map<NodeId, Result<std::string>> NodeAsker::exchange(const std::vector<NodeId>& nodes,
+                                                          const Encode& request) const {
     const auto gathered = std::make_shared<Gathered>();
-    for (const auto& [node, bytes] : questions) {
-        gathered->missing.insert(gathered->answers.size());
-        gathered->answers.push_back({node, Error{ErrorCode::Unavailable, kNodeTimedOut}});
-    }
-    const auto settle = [gathered](std::size_t at, Result<std::string> answer) {
+    const auto settle = [gathered, count = nodes.size()](NodeId node, Result<std::string> answer) {
         const std::lock_guard lock(gathered->mutex);
-        if (gathered->missing.erase(at) == 0) return;
-        gathered->answers[at].bytes = without_grpc_text(std::move(answer));
-        if (gathered->missing.empty()) gathered->changed.notify_all();
+        gathered->answers.try_emplace(node, without_grpc_text(std::move(answer)));
+        if (gathered->answers.size() == count) gathered->changed.notify_all();
     };
-    for (std::size_t at = 0; at < questions.size(); ++at) {
-        door_.ask(questions[at].first, questions[at].second,
-                  [settle, at](Result<std::string> answer) { settle(at, std::move(answer)); });
-    }
+    for (const NodeId node : nodes)
+        door_.ask(node, request(node), std::bind_front(settle, node));
     std::unique_lock lock(gathered->mutex);
     const auto deadline = std::chrono::steady_clock::now() + within_;
+    const auto answered = [&](NodeId node) { return gathered->answers.contains(node); };
     while (!gathered->changed.wait_for(lock, kContactEvery, [&] {
-        return gathered->missing.empty();
+        return std::ranges::all_of(nodes, answered);
     }) && std::chrono::steady_clock::now() < deadline) {
         if (!door_.unreachable) continue;
         // A node that fell silent just before the question would hold up the whole answer.
-        const std::set<std::size_t> missing = gathered->missing;
+        std::vector<NodeId> silent = nodes;
+        std::erase_if(silent, answered);
         lock.unlock();
-        for (const std::size_t at : missing) {
-            if (std::string why = door_.unreachable(questions[at].first); !why.empty())
-                settle(at, Error{ErrorCode::Unavailable, std::move(why)});
+        for (const NodeId node : silent) {
+            if (std::string why = door_.unreachable(node); !why.empty())
+                settle(node, Error{ErrorCode::Unavailable, std::move(why)});
         }
         lock.lock();
     }
-    std::vector<NodeAnswer> answers = gathered->answers;
+    std::map<NodeId, Result<std::string>> answers = std::exchange(gathered->answers, {});
     lock.unlock();
-    for (NodeAnswer& each : answers) {
-        if (!door_.certificate_fault || !may_be_tls_failure(each.bytes)) continue;
-        if (std::string why = door_.certificate_fault(each.node); !why.empty())
-            each.bytes = Error{ErrorCode::Unavailable, std::move(why)};
+    for (const NodeId node : nodes) {
+        auto& answer =
+            answers.try_emplace(node, Error{ErrorCode::Unavailable, kNodeTimedOut}).first->second;
+        if (!door_.certificate_fault || !may_be_tls_failure(answer)) continue;
+        if (std::string why = door_.certificate_fault(node); !why.empty())
+            answer = Error{ErrorCode::Unavailable, std::move(why)};
     }
     return answers;
 }

@@ -6,11 +6,11 @@
 #include <thread>
 
 #include <grpcpp/grpcpp.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/inspect/requests.h"
 #include "broker/tracing/trace_join.h"
 #include "proto/base/url_text.h"
 
@@ -28,43 +28,37 @@ class Tail {
   public:
     Tail(const NodeAsker& nodes, const v1::TraceFilter& only) : nodes_(nodes) {
         std::random_device random;
-        question_.mutable_trace()->set_id(uint64_t{random()} << 32U | random());
-        *question_.mutable_trace()->mutable_only() = only;
+        question_.set_id(uint64_t{random()} << 32U | random());
+        *question_.mutable_only() = only;
     }
     ~Tail() {
-        question_.mutable_trace()->set_end(true);
-        (void)nodes_.ask_all(question_);
+        question_.set_end(true);
+        (void)nodes_.ask_all<requests::TailTrace>(question_);
     }
     Tail(const Tail&) = delete;
     Tail& operator=(const Tail&) = delete;
 
     // Not ok: what is asked for makes no sense.
     [[nodiscard]] Status take(v1::TraceTailReply& reply) const {
-        for (const NodeAnswer& answer : nodes_.ask_all(question_)) {
-            v1::TracePart part;
-            if (!answer.bytes.ok()) {
-                const ErrorCode code = answer.bytes.error().code;
-                if (code == ErrorCode::InvalidArgument || code == ErrorCode::LimitExceeded)
-                    return answer.bytes.error();
-                fill(answer, *reply.add_missing());
-            } else if (answer.read(part)) {
-                for (v1::TraceLine& line : *part.mutable_lines())
-                    line.set_node(answer.node.value());
-                reply.mutable_lines()->MergeFrom(part.lines());
-                reply.mutable_reports()->MergeFrom(part.reports());
-                reply.set_dropped(reply.dropped() + part.dropped());
-            } else {
-                fill(NodeAnswer{answer.node,
-                                Error{ErrorCode::Corrupt, "its events cannot be decoded"}},
-                     *reply.add_missing());
-            }
+        auto answers = nodes_.ask_all<requests::TailTrace>(question_);
+        for (const auto& [node, why] : answers.missing) {
+            if (why.code == ErrorCode::InvalidArgument || why.code == ErrorCode::LimitExceeded)
+                return why;
+        }
+        answers.name_missing(*reply.mutable_missing());
+        for (auto& [node, part] : answers.parts) {
+            for (v1::TraceLine& line : *part.mutable_lines())
+                line.set_node(node.value());
+            reply.mutable_lines()->MergeFrom(part.lines());
+            reply.mutable_reports()->MergeFrom(part.reports());
+            reply.set_dropped(reply.dropped() + part.dropped());
         }
         return {};
     }
 
   private:
     const NodeAsker& nodes_;
-    v1::NodeQuestion question_;
+    v1::TraceQuestion question_;
 };
 
 }  // namespace
@@ -90,35 +84,24 @@ grpc::Status trace(const NodeAsker& nodes, const v1::TraceTailRequest& request,
 }
 
 void add_figures(const NodeAsker& nodes, v1::NodeFiguresReply& reply) {
-    v1::NodeQuestion question;
-    question.set_figures(true);
-    for (const NodeAnswer& answer : nodes.ask_all(question)) {
-        v1::NodeFigures figures;
-        if (!answer.bytes.ok()) {
-            fill(answer, *reply.add_missing());
-        } else if (answer.read(figures)) {
-            figures.set_node(answer.node.value());
-            *reply.add_nodes() = figures;
-        }
-    }
+    const auto answers = nodes.ask_all<requests::ReportFigures>({});
+    for (const auto& [node, figures] : answers.parts)
+        (*reply.add_nodes() = figures).set_node(node.value());
+    answers.name_missing(*reply.mutable_missing());
 }
 
 grpc::Status debug(const NodeAsker& nodes, const std::function<bool(const v1::DebugFile&)>& sink) {
-    v1::NodeQuestion question;
-    question.set_debug(true);
-    for (const NodeAnswer& answer : nodes.ask_all(question)) {
-        v1::DebugPart part;
-        if (!answer.bytes.ok()) {
-            v1::DebugFile& missing = *part.add_files();
-            missing.set_name("missing.txt");
-            missing.set_content(answer.bytes.error().message + "\n");
-        } else if (!answer.read(part)) {
-            continue;
-        }
+    auto answers = nodes.ask_all<requests::CollectDebugFiles>({});
+    for (const auto& [node, why] : answers.missing) {
+        v1::DebugFile& missing = *answers.parts[node].add_files();
+        missing.set_name("missing.txt");
+        missing.set_content(why.message + "\n");
+    }
+    for (auto& [node, part] : answers.parts) {
         for (v1::DebugFile& file : *part.mutable_files()) {
             // The labels of metrics name listeners by their URLs. Options have a mark of their own.
             if (file.name() != "config.yaml") file.set_content(without_url_paths(file.content()));
-            file.set_name(fmt::format("node-{}/{}", answer.node.value(), file.name()));
+            file.set_name(fmt::format("node-{}/{}", node.value(), file.name()));
             if (!sink(file)) return cancelled();
         }
     }

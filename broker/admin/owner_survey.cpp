@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -55,15 +55,15 @@ std::vector<OwnerState> OwnerSurvey::survey(const std::vector<Question>& questio
         if (each.running == Incarnation()) return states;
         members.push_back(each.node);
     }
-    v1::NodeQuestion question;
+    v1::LoginsQuestion question;
     for (const Question& each : questions) {
-        question.mutable_logins()->add_users(each.owner);
-        question.mutable_logins()->add_tenants(each.tenant);
+        question.add_users(each.owner);
+        question.add_tenants(each.tenant);
     }
-    bool complete = !members.empty();
-    for (const NodeAnswer& answer : asker_.ask(members, question)) {
-        v1::LoginsPart part;
-        if (!answer.read(part) || std::cmp_not_equal(part.possible_size(), states.size())) {
+    const auto answers = asker_.ask<requests::CheckLogins>(members, question);
+    bool complete = !members.empty() && answers.missing.empty();
+    for (const auto& [node, part] : answers.parts) {
+        if (std::cmp_not_equal(part.possible_size(), states.size())) {
             complete = false;
             continue;
         }

@@ -5,8 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
+#include "broker/inspect/requests.h"
 #include "proto/mqtt/cut_text.h"
 
 namespace quorate::broker {
@@ -26,13 +25,11 @@ std::string_view cut_for_listing(std::string_view text) {
 }
 
 // Adds what the nodes have counted, and the durable clients that they could not judge.
-void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
+void add_trials(const Answers<v1::RulesTrialPart>& answers, v1::AclReply& out,
                 v1::SessionQuestion& durable) {
-    for (const NodeAnswer& answer : answers) {
-        v1::RulesTrialPart part;
-        const bool read = answer.read(part);
-        if (!read || !part.counts().counted_all()) out.set_counted_all(false);
-        if (!read) continue;
+    if (!answers.missing.empty()) out.set_counted_all(false);
+    for (const auto& [node, part] : answers.parts) {
+        if (!part.counts().counted_all()) out.set_counted_all(false);
         if (part.counts().opens_all_topics()) out.set_opens_all_topics(true);
         out.set_subscriptions_ended(out.subscriptions_ended() +
                                     part.counts().subscriptions_ended());
@@ -100,29 +97,26 @@ void try_rules_on_nodes(const NodeAsker& nodes, const RulesChanges& changes,
                         const v1::RulesTrialQuestion& asked, v1::AclReply& out) {
     const auto deadline = std::chrono::steady_clock::now() + kImpactWithin;
     const auto late = [deadline] { return std::chrono::steady_clock::now() >= deadline; };
-    v1::NodeQuestion trial;
-    v1::RulesTrialQuestion& question = *trial.mutable_rules_trial() = asked;
+    v1::RulesTrialQuestion question = asked;
     if (!changes.empty()) {
         question.set_name(changes.begin()->first);
         question.set_text(changes.begin()->second);
         question.mutable_more()->insert(std::next(changes.begin()), changes.end());
     }
-    v1::NodeQuestion lookup;
-    v1::SessionQuestion& durable = *lookup.mutable_sessions();
+    v1::SessionQuestion durable;
     durable.set_subscriptions(true);
     out.set_counted_all(true);
-    add_trials(nodes.ask_all(trial), out, durable);
+    add_trials(nodes.ask_all<requests::TryRules>(question), out, durable);
     if (durable.client_ids().empty()) return;
     if (late()) return out.set_counted_all(false);
 
     auto& sessions = *question.mutable_sessions();
-    for (const NodeAnswer& answer : nodes.ask_all(lookup)) {
-        v1::ClientPage page;
-        if (answer.read(page)) sessions.MergeFrom(page.clients());
-    }
+    const auto found = nodes.ask_all<requests::FindSessions>(durable);
+    for (const auto& [node, page] : found.parts)
+        sessions.MergeFrom(page.clients());
     if (sessions.size() < durable.client_ids_size()) out.set_counted_all(false);
     if (sessions.empty() || late()) return out.set_counted_all(false);
-    add_trials(nodes.ask_all(trial), out, durable);
+    add_trials(nodes.ask_all<requests::TryRules>(question), out, durable);
 }
 
 }  // namespace quorate::broker

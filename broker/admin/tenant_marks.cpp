@@ -6,11 +6,10 @@
 #include <string>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include <fmt/format.h>
 
 #include "broker/admin/apply/stage_builder.h"
+#include "broker/inspect/requests.h"
 #include "broker/tenants/unmarked.h"
 #include "proto/base/hash.h"
 
@@ -29,16 +28,12 @@ struct SelectedTenants {
 Result<SelectedTenants> ask_for_selected(const AdminTarget& target) {
     const Result<cluster::ClusterSummary> summary = target.membership.local_summary();
     if (!summary.ok()) return summary.error();
-    v1::NodeQuestion question;
-    question.mutable_rules_trial()->set_selected_tenants(true);
+    v1::RulesTrialQuestion question;
+    question.set_selected_tenants(true);
     SelectedTenants selected;
-    std::set<NodeId> answered;
-    for (const NodeAnswer& answer : NodeAsker(target.nodes).ask_all(question)) {
-        v1::RulesTrialPart part;
-        if (!answer.read(part)) continue;
-        answered.insert(answer.node);
+    const auto answered = NodeAsker(target.nodes).ask_all<requests::TryRules>(question).parts;
+    for (const auto& [node, part] : answered)
         selected.names.insert(part.selected_tenants().begin(), part.selected_tenants().end());
-    }
     if (answered.empty()) selected.silent = "that was asked";
     for (const cluster::NodeSummary& node : summary->nodes) {
         const bool stays =

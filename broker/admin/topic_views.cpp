@@ -6,9 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include <quorate/v1/inspect.pb.h>
-
-#include "broker/admin/admin_answers.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -62,27 +60,22 @@ void add_owner(const cluster::ClusterSummary& cluster, NodeId node, const v1::To
 
 void explain_topic(const NodeAsker& nodes, const cluster::ClusterSummary& cluster,
                    v1::TopicExplainReply& reply) {
-    v1::NodeQuestion question;
-    question.set_topic(reply.topic());
+    const auto answers = nodes.ask_all<requests::ExplainTopic>(reply.topic());
+    answers.name_missing(*reply.mutable_missing());
     std::map<std::string, v1::TopicGroup> in_parts;  // the sums, by group
-    for (const NodeAnswer& answer : nodes.ask_all(question)) {
-        v1::TopicPart part;
-        if (!answer.read(part)) {
-            fill(answer, *reply.add_missing());
-            continue;
-        }
+    for (const auto& [node, part] : answers.parts) {
         add_shard(cluster, part.shard(), reply);
-        if (part.owner()) add_owner(cluster, answer.node, part, reply);
+        if (part.owner()) add_owner(cluster, node, part, reply);
         for (const v1::TopicSubscriber& each : part.subscribers()) {
             v1::TopicSubscriber& added = *reply.add_subscribers();
             added = each;
-            if (!each.durable()) added.set_node(answer.node.value());
+            if (!each.durable()) added.set_node(node.value());
         }
         reply.set_subscribers_more(reply.subscribers_more() + part.subscribers_more());
         for (const v1::TopicGroup& each : part.groups()) {
             v1::TopicGroup& added = *reply.add_groups();
             added = each;
-            added.set_node(answer.node.value());
+            added.set_node(node.value());
         }
         for (const v1::TopicGroup& each : part.group_parts()) {
             v1::TopicGroup& sum = in_parts[each.name()];

@@ -66,14 +66,14 @@ class ClientRanker {
     }
 
     [[nodiscard]] v1::ClientSearchPart& part() { return part_; }
-    [[nodiscard]] std::string finish() {
+    [[nodiscard]] v1::ClientSearchPart finish() {
         for (const ClientPosition& each : page_.positions()) {
             v1::ClientSearchPart::Position& added = *part_.add_positions();
             added.set_key(each.key);
             added.set_client_id(each.client_id);
         }
         part_.set_more(page_.end().has_value());
-        return part_.SerializeAsString();
+        return part_;
     }
 
   private:
@@ -191,11 +191,11 @@ struct ConnectionPicker {
 
 }  // namespace
 
-Result<std::string> ClientFinder::answer(const v1::ClientSearchQuestion& question) {
+Result<v1::ClientSearchPart> ClientFinder::answer(const v1::ClientSearchQuestion& question) {
     return question.client_ids().empty() ? rank(question) : details(question);
 }
 
-Result<std::string> ClientFinder::rank(const v1::ClientSearchQuestion& question) {
+Result<v1::ClientSearchPart> ClientFinder::rank(const v1::ClientSearchQuestion& question) {
     const auto deadline = std::chrono::steady_clock::now() + kClientSearchWithin;
     const auto selection = ClientSelection::parse(question.request());
     if (!selection.ok()) return selection.error();
@@ -210,7 +210,7 @@ Result<std::string> ClientFinder::rank(const v1::ClientSearchQuestion& question)
     return ranker->finish();
 }
 
-Result<std::string> ClientFinder::details(const v1::ClientSearchQuestion& question) const {
+Result<v1::ClientSearchPart> ClientFinder::details(const v1::ClientSearchQuestion& question) const {
     const std::vector<std::string> ids(question.client_ids().begin(), question.client_ids().end());
     auto picker = std::make_unique<ConnectionPicker>();
     picker->wanted.insert(ids.begin(), ids.end());
@@ -219,7 +219,7 @@ Result<std::string> ClientFinder::details(const v1::ClientSearchQuestion& questi
     if (!all.ok() || !*all) return loop_is_busy();
     for (const cluster::SessionLook& look : cluster_.look().sessions(ids, false))
         set_session_fields(look, *picker->part.add_sessions());
-    return picker->part.SerializeAsString();
+    return picker->part;
 }
 
 std::chrono::milliseconds ClientFinder::clock_offset() {

@@ -15,8 +15,9 @@
 #include "proto/base/result.h"
 
 namespace quorate::v1 {
+class ClientSearchPart;
 class ClientSearchQuestion;
-}
+}  // namespace quorate::v1
 
 namespace quorate::broker {
 
@@ -27,11 +28,12 @@ class ClientFinder {
                  const std::vector<std::string>& listeners)
         : cluster_(cluster), loops_(loops), listeners_(listeners) {}
 
-    [[nodiscard]] Result<std::string> answer(const v1::ClientSearchQuestion& question);
+    [[nodiscard]] Result<v1::ClientSearchPart> answer(const v1::ClientSearchQuestion& question);
 
   private:
-    [[nodiscard]] Result<std::string> rank(const v1::ClientSearchQuestion& question);
-    [[nodiscard]] Result<std::string> details(const v1::ClientSearchQuestion& question) const;
+    [[nodiscard]] Result<v1::ClientSearchPart> rank(const v1::ClientSearchQuestion& question);
+    [[nodiscard]] Result<v1::ClientSearchPart> details(
+        const v1::ClientSearchQuestion& question) const;
     // Wall time minus loop time. It changes only when the clock is set: with the jitter of a fresh
     // reading, clients would move across a cursor of connected_at.
     [[nodiscard]] std::chrono::milliseconds clock_offset();

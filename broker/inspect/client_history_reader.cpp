@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/readable.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/session_fields.h"
 
 namespace quorate::broker {
@@ -48,10 +49,11 @@ void add_client_events(const ClientHistory& history, const std::string& client_i
     }
 }
 
-std::string client_history(const NodeStatus& node, const std::string& client_id) {
+Result<v1::ClientHistoryReply> requests::ListClientEvents::answer(InspectedNode& node,
+                                                                  const std::string& client_id) {
     v1::ClientHistoryReply reply;
-    add_client_events(node.client_history, client_id, reply);
-    if (const auto denied = node.denied_clients.find(client_id)) {
+    add_client_events(node.status.client_history, client_id, reply);
+    if (const auto denied = node.status.denied_clients.find(client_id)) {
         const Denials& last = denied->denials;
         v1::ClientEvent& added = *reply.add_events();
         added.set_at(event_time_text(last.at));
@@ -61,7 +63,7 @@ std::string client_history(const NodeStatus& node, const std::string& client_id)
         added.set_reason(readable(fmt::format("{} ({}); {} in all", last.topic, last.rule,
                                               last.publishes + last.subscriptions)));
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
 }  // namespace quorate::broker

@@ -14,7 +14,5 @@ namespace quorate::broker {
 // The newest first, without `node`.
 void add_client_events(const ClientHistory& history, const std::string& client_id,
                        v1::ClientHistoryReply& out);
-// The same and then its last denial, serialized.
-[[nodiscard]] std::string client_history(const NodeStatus& node, const std::string& client_id);
 
 }  // namespace quorate::broker

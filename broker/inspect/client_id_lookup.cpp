@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
-
+#include "broker/inspect/requests.h"
 #include "broker/inspect/session_fields.h"
 #include "cluster/runtime/node_look.h"
 
@@ -43,7 +42,7 @@ void ClientIdLookup::stop() {
 }
 
 void ClientIdLookup::send_next(NodeId node) {
-    v1::NodeQuestion question;
+    v1::SessionQuestion question;
     {
         const std::lock_guard lock(mutex_);
         Line& line = lines_[node];
@@ -52,24 +51,23 @@ void ClientIdLookup::send_next(NodeId node) {
                                     bytes < kBytesPerQuestion;
              line.waiting.pop_front()) {
             const Question& next = line.asked.emplace_back(std::move(line.waiting.front()));
-            question.mutable_sessions()->add_client_ids(next.client_id);
+            question.add_client_ids(next.client_id);
             bytes += next.client_id.size();
         }
     }
-    cluster_.ask_broker(node, question.SerializeAsString(),
-                        [self = shared_from_this(), node](const Result<std::string>& reply) {
-                            self->on_reply(node, reply);
-                        });
+    cluster::send_request<requests::FindSessions>(
+        cluster_, node, question,
+        [self = shared_from_this(), node](const Result<v1::ClientPage>& reply) {
+            self->on_reply(node, reply);
+        });
 }
 
-void ClientIdLookup::on_reply(NodeId node, const Result<std::string>& reply) {
-    v1::ClientPage page;
-    const bool answered = reply.ok() && page.ParseFromString(*reply);
+void ClientIdLookup::on_reply(NodeId node, const Result<v1::ClientPage>& reply) {
     {
         const std::lock_guard lock(mutex_);
         for (const Question& each : std::exchange(lines_[node].asked, {})) {
-            each.answer(answered ? client_id_use(page, each.client_id, each.user)
-                                 : ClientIdUse::Unknown);
+            each.answer(reply.ok() ? client_id_use(*reply, each.client_id, each.user)
+                                   : ClientIdUse::Unknown);
         }
     }
     send_next(node);

@@ -18,6 +18,10 @@
 #include "broker/admin_types/owner_state.h"
 #include "cluster/runtime/cluster.h"
 
+namespace quorate::v1 {
+class ClientPage;
+}
+
 namespace quorate::broker {
 
 class ClientIdLookup : public std::enable_shared_from_this<ClientIdLookup> {
@@ -45,7 +49,7 @@ class ClientIdLookup : public std::enable_shared_from_this<ClientIdLookup> {
     };
 
     void send_next(NodeId node);
-    void on_reply(NodeId node, const Result<std::string>& reply);
+    void on_reply(NodeId node, const Result<v1::ClientPage>& reply);
 
     cluster::Cluster& cluster_;
     std::mutex mutex_;

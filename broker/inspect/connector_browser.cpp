@@ -26,17 +26,17 @@ Error browsing_stopped() {
 }  // namespace
 
 void ConnectorBrowser::ask(const v1::ConnectorBrowseQuestion& question,
-                           const cluster::BrokerReply& reply) {
+                           const cluster::ReplyTo<v1::ConnectorBrowsePart>& reply) {
     std::unique_lock lock(mutex_);
     const Result<bool> taken = admit(question, reply);
     lock.unlock();
     changed_.notify_all();
     if (!taken.ok()) return reply(taken.error());
-    if (!*taken) reply(std::string());
+    if (!*taken) reply(v1::ConnectorBrowsePart());
 }
 
 Result<bool> ConnectorBrowser::admit(const v1::ConnectorBrowseQuestion& question,
-                                     const cluster::BrokerReply& reply) {
+                                     const cluster::ReplyTo<v1::ConnectorBrowsePart>& reply) {
     if (stopped_) return browsing_stopped();
     jobs_.remove_if([](const Job& job) {
         return job.ended.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
@@ -71,7 +71,7 @@ Result<bool> ConnectorBrowser::admit(const v1::ConnectorBrowseQuestion& question
 void ConnectorBrowser::run(Job& job, const v1::ConnectorBrowseQuestion& question) {
     connector::Interrupt interrupt;
     const auto browsing = std::async(std::launch::async, [&] {
-        Result<std::string> result = browse(question, interrupt);
+        Result<v1::ConnectorBrowsePart> result = browse(question, interrupt);
         const std::lock_guard lock(mutex_);
         if (!job.over) job.result = std::move(result);
         changed_.notify_all();
@@ -91,25 +91,26 @@ void ConnectorBrowser::answer_questions(Job& job, connector::Interrupt& interrup
             job.asked_at + (job.waiter ? timing_.answer_within : timing_.abandoned_after);
         if (now < due) {
             changed_.wait_until(lock, now < interrupt_at ? std::min(due, interrupt_at) : due);
-        } else if (const cluster::BrokerReply waiter = std::exchange(job.waiter, nullptr)) {
+        } else if (const cluster::ReplyTo<v1::ConnectorBrowsePart> waiter =
+                       std::exchange(job.waiter, nullptr)) {
             lock.unlock();
-            waiter(v1::ConnectorBrowsePart().SerializeAsString());
+            waiter(v1::ConnectorBrowsePart());
             lock.lock();
         } else {
             job.over = true;
         }
     }
     job.over = true;
-    const cluster::BrokerReply waiter = std::exchange(job.waiter, nullptr);
-    std::optional<Result<std::string>> result = std::exchange(job.result, std::nullopt);
+    const cluster::ReplyTo<v1::ConnectorBrowsePart> waiter = std::exchange(job.waiter, nullptr);
+    std::optional<Result<v1::ConnectorBrowsePart>> result = std::exchange(job.result, std::nullopt);
     if (!result)
         result = stopped_ ? browsing_stopped() : Error{ErrorCode::Unavailable, "cancelled"};
     lock.unlock();
     if (waiter) waiter(std::move(*result));
 }
 
-Result<std::string> ConnectorBrowser::browse(const v1::ConnectorBrowseQuestion& question,
-                                             const connector::Interrupt& interrupt) const {
+Result<v1::ConnectorBrowsePart> ConnectorBrowser::browse(
+    const v1::ConnectorBrowseQuestion& question, const connector::Interrupt& interrupt) const {
     const auto read = connector::read_definitions(
         {.bytes = question.text(), .file = "definition", .needs_points = false}, kinds_);
     if (!read.ok()) return read.error();
@@ -136,11 +137,9 @@ Result<std::string> ConnectorBrowser::browse(const v1::ConnectorBrowseQuestion& 
         part.set_failure(failure);
     } else {
         if (!failure.empty()) listing.cut_short(failure);
-        v1::ConnectorBrowseReply reply;
-        fill_browse_reply(listing, reply);
-        part.set_reply(reply.SerializeAsString());
+        fill_browse_reply(listing, *part.mutable_reply());
     }
-    return part.SerializeAsString();
+    return part;
 }
 
 void ConnectorBrowser::stop() {

@@ -18,12 +18,10 @@
 #include <span>
 #include <string>
 
-#include "broker/connector/definition/driver.h"
-#include "cluster/runtime/cluster.h"
+#include <quorate/v1/inspect.pb.h>
 
-namespace quorate::v1 {
-class ConnectorBrowseQuestion;
-}
+#include "broker/connector/definition/driver.h"
+#include "cluster/runtime/node_request.h"
 
 namespace quorate::broker {
 
@@ -49,7 +47,8 @@ class ConnectorBrowser {
     ConnectorBrowser& operator=(const ConnectorBrowser&) = delete;
 
     // Does not wait. `reply` gets a v1::ConnectorBrowsePart.
-    void ask(const v1::ConnectorBrowseQuestion& question, const cluster::BrokerReply& reply);
+    void ask(const v1::ConnectorBrowseQuestion& question,
+             const cluster::ReplyTo<v1::ConnectorBrowsePart>& reply);
     // Interrupts the jobs and waits for them.
     void stop();
 
@@ -58,21 +57,21 @@ class ConnectorBrowser {
 
     struct Job {
         uint64_t id = 0;
-        cluster::BrokerReply waiter;  // null between two questions
+        cluster::ReplyTo<v1::ConnectorBrowsePart> waiter;  // null between two questions
         Time asked_at;
-        std::optional<Result<std::string>> result;
+        std::optional<Result<v1::ConnectorBrowsePart>> result;
         bool over = false;        // it takes no further question
         std::future<void> ended;  // last: its destructor waits for the thread
     };
 
     // True: a job will answer. Requires: mutex_ is held.
     [[nodiscard]] Result<bool> admit(const v1::ConnectorBrowseQuestion& question,
-                                     const cluster::BrokerReply& reply);
+                                     const cluster::ReplyTo<v1::ConnectorBrowsePart>& reply);
     void run(Job& job, const v1::ConnectorBrowseQuestion& question);
     // Until the job is over.
     void answer_questions(Job& job, connector::Interrupt& interrupt);
-    [[nodiscard]] Result<std::string> browse(const v1::ConnectorBrowseQuestion& question,
-                                             const connector::Interrupt& interrupt) const;
+    [[nodiscard]] Result<v1::ConnectorBrowsePart> browse(
+        const v1::ConnectorBrowseQuestion& question, const connector::Interrupt& interrupt) const;
 
     const connector::Secrets& secrets_;
     const std::span<const connector::Kind> kinds_;

@@ -64,8 +64,8 @@ void fill_queue(const connector::QueueStatus& queue, v1::ConnectorStatusPart::Qu
 
 }  // namespace
 
-std::string connector_status(const connector::Manager& manager, NodeId self,
-                             const std::string& name) {
+v1::ConnectorStatusPart connector_status(const connector::Manager& manager, NodeId self,
+                                         const std::string& name) {
     const connector::LocalStatus status = manager.status();
     v1::ConnectorStatusPart part;
     for (const connector::RunStatus& run : status.runs) {
@@ -77,7 +77,7 @@ std::string connector_status(const connector::Manager& manager, NodeId self,
     for (const connector::QueueStatus& queue : status.queues) {
         if (name.empty() || queue.name == name) fill_queue(queue, *part.add_queues());
     }
-    return part.SerializeAsString();
+    return part;
 }
 
 void request_skip(const connector::Manager& manager, const v1::ConnectorSkipQuestion& question) {

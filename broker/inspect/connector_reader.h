@@ -9,7 +9,8 @@
 
 namespace quorate::v1 {
 class ConnectorSkipQuestion;
-}
+class ConnectorStatusPart;
+}  // namespace quorate::v1
 
 namespace quorate::broker {
 
@@ -18,8 +19,8 @@ class Manager;
 }
 
 // A v1::ConnectorStatusPart. An empty name stands for all.
-[[nodiscard]] std::string connector_status(const connector::Manager& manager, NodeId self,
-                                           const std::string& name);
+[[nodiscard]] v1::ConnectorStatusPart connector_status(const connector::Manager& manager,
+                                                       NodeId self, const std::string& name);
 void request_skip(const connector::Manager& manager, const v1::ConnectorSkipQuestion& question);
 
 }  // namespace quorate::broker

@@ -30,8 +30,8 @@ bool is_showable_pem(const std::string& text) {
            std::ranges::all_of(text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
 }
 
-std::string test_answer(const connector::Definition& definition, NodeId self,
-                        const connector::TestReport& report) {
+v1::ConnectorTestReply test_answer(const connector::Definition& definition, NodeId self,
+                                   const connector::TestReport& report) {
     const Result<std::string>& found = report.found;
     v1::ConnectorTestReply out;
     v1::ConnectorTestReply::Entry& result = *out.add_results();
@@ -44,12 +44,13 @@ std::string test_answer(const connector::Definition& definition, NodeId self,
     result.set_detail(detail);
     if (is_showable_pem(report.untrusted_certificate))
         result.set_untrusted_certificate(report.untrusted_certificate);
-    return out.SerializeAsString();
+    return out;
 }
 
 }  // namespace
 
-void ConnectorTester::start(std::string text, NodeId self, const cluster::BrokerReply& reply) {
+void ConnectorTester::start(std::string text, NodeId self,
+                            const cluster::ReplyTo<v1::ConnectorTestReply>& reply) {
     std::unique_lock lock(mutex_);
     jobs_.remove_if([](const Job& job) {
         return job.done.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
@@ -72,7 +73,7 @@ void ConnectorTester::start(std::string text, NodeId self, const cluster::Broker
 }
 
 void ConnectorTester::run(const std::string& text, NodeId self, connector::Interrupt& interrupt,
-                          const cluster::BrokerReply& reply) const {
+                          const cluster::ReplyTo<v1::ConnectorTestReply>& reply) const {
     const auto read = connector::read_definitions(
         {.bytes = text, .file = "definition", .needs_points = false}, connector::all_kinds());
     if (!read.ok()) return reply(read.error());

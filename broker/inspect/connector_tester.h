@@ -14,7 +14,11 @@
 
 #include "broker/connector/api/interrupt.h"
 #include "broker/connector/api/secrets.h"
-#include "cluster/runtime/cluster.h"
+#include "cluster/runtime/node_request.h"
+
+namespace quorate::v1 {
+class ConnectorTestReply;
+}
 
 namespace quorate::broker {
 
@@ -31,7 +35,8 @@ class ConnectorTester {
     ConnectorTester& operator=(const ConnectorTester&) = delete;
 
     // `text` defines one connector. `reply` gets a v1::ConnectorTestReply.
-    void start(std::string text, NodeId self, const cluster::BrokerReply& reply);
+    void start(std::string text, NodeId self,
+               const cluster::ReplyTo<v1::ConnectorTestReply>& reply);
     // Interrupts the tests and waits for them.
     void stop();
 
@@ -42,7 +47,7 @@ class ConnectorTester {
     };
 
     void run(const std::string& text, NodeId self, connector::Interrupt& interrupt,
-             const cluster::BrokerReply& reply) const;
+             const cluster::ReplyTo<v1::ConnectorTestReply>& reply) const;
 
     const connector::Secrets& secrets_;
     std::mutex mutex_;

@@ -1,12 +1,13 @@
-#include "broker/inspect/dead_letter_reader.h"
-
+// What the leader of a connector's shard says of its dead letters, and does with them.
+//
+// Thread: the inspector's; it waits for the worker. Errors: as ShardLook. Bounded: a page has at
+// most 500 dead letters, and reads about 4 MiB.
 #include <algorithm>
-
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
-#include "broker/admin/services/gathering.h"
+#include "broker/admin/admin_answers.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/own_facts.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/properties.h"
@@ -128,8 +129,9 @@ Status take_letters(const cluster::ShardLook& look, const v1::DeadLetterQuestion
 
 }  // namespace
 
-Result<std::string> answer_of_dead_letters(const cluster::ShardLook& look,
-                                           const v1::DeadLetterQuestion& question) {
+// A partition without a session has nothing.
+Result<v1::DeadLetterPart> requests::HandleDeadLetters::answer(const InspectedShard& led,
+                                                               const Question& question) {
     v1::DeadLetterPart part;
     const auto read = [&](const cluster::ShardRunner& shard) -> Status {
         const auto session = shard.state().session(question.client_id());
@@ -138,9 +140,9 @@ Result<std::string> answer_of_dead_letters(const cluster::ShardLook& look,
                                    : read_letters(shard.state(), *session, question, part);
     };
     const Status status =
-        question.has_take() ? take_letters(look, question, part) : look.read(read);
+        question.has_take() ? take_letters(led.look, question, part) : led.look.read(read);
     if (!status.ok()) return status.error();
-    return part.SerializeAsString();
+    return part;
 }
 
 }  // namespace quorate::broker

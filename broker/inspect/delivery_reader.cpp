@@ -1,11 +1,12 @@
-#include "broker/inspect/delivery_reader.h"
-
+// What this node knows about a client and a topic: its connection, its session if the shard is led
+// here, and what the ACL says. broker/admin/clients/delivery_verdict.h draws the conclusion.
+//
+// Thread: the inspector's. Loops and workers only copy a client's filters; they are compared here.
+// Errors: InvalidArgument; Unavailable when a loop does not answer.
 #include <algorithm>
 #include <memory>
 #include <tuple>
 #include <utility>
-
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
@@ -13,6 +14,7 @@
 #include "broker/admin/clients/near_miss.h"
 #include "broker/inspect/client_history_reader.h"
 #include "broker/inspect/client_scan.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/session_fields.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/cut_text.h"
@@ -189,17 +191,17 @@ void judge_absent_client(FrontEnd& loop, const v1::DeliveryExplainRequest& reque
 
 }  // namespace
 
-Result<std::string> delivery_facts(const Inspector::Parts& parts,
-                                   const v1::DeliveryExplainRequest& request) {
+Result<v1::DeliveryPart> requests::ExplainDelivery::answer(InspectedNode& node,
+                                                           const Question& request) {
     if (!mqtt::valid_topic_name(request.topic()))
         return Error{ErrorCode::InvalidArgument, "expected a topic name without wildcards"};
     auto reader = std::make_unique<DeliveryConnectionReader>();
     reader->request = request;
-    reader->listeners = parts.listeners;
-    const Result<bool> all = scan_clients(parts.loops, Inspector::kWithin, reader);
-    if (!all.ok() || !*all || parts.loops.empty()) return loop_is_busy();
-    read_delivery_session(parts, request, reader->part);
-    FrontEnd& loop = *parts.loops.front();
+    reader->listeners = node.listeners;
+    const Result<bool> all = scan_clients(node.loops, Inspector::kWithin, reader);
+    if (!all.ok() || !*all || node.loops.empty()) return loop_is_busy();
+    read_delivery_session(node, request, reader->part);
+    FrontEnd& loop = *node.loops.front();
     auto part = on_loop(loop, Inspector::kWithin, [&loop, moved = std::move(reader)] {
         judge_absent_client(loop, moved->request, moved->part);
         return std::move(moved->part);
@@ -209,8 +211,8 @@ Result<std::string> delivery_facts(const Inspector::Parts& parts,
         keep_relevant_filters(request.topic(), *part->mutable_connection()->mutable_filters());
     if (part->has_session())
         keep_relevant_filters(request.topic(), *part->mutable_session()->mutable_filters());
-    add_client_events(parts.status.client_history, request.client_id(), *part->mutable_history());
-    return part->SerializeAsString();
+    add_client_events(node.status.client_history, request.client_id(), *part->mutable_history());
+    return std::move(*part);
 }
 
 }  // namespace quorate::broker

@@ -1,38 +1,12 @@
-#include "broker/inspect/history_answers.h"
-
-#include <quorate/v1/inspect.pb.h>
+// What the leader of a shard does for the service Histories: purges, and the steps of a replay.
+//
+// Thread: the inspector's; it waits for the worker. Errors: as ShardLook. Bounded: by a page.
 
 #include "broker/admin/histories/recorded_message.h"
-#include "broker/inspect/own_facts.h"
+#include "broker/inspect/inspected.h"
 
 namespace quorate::broker {
 namespace {
-
-Result<std::string> purge_recorded(const cluster::ShardLook& look,
-                                   const v1::HistoryPurgeQuestion& question) {
-    const auto done =
-        look.purge_history(question.client_id(), SessionId(question.session()), question.before(),
-                           question.dry_run() ? cluster::Effect::DryRun : cluster::Effect::Real);
-    if (!done.ok()) return done.error();
-    v1::RemoveReply reply;
-    reply.set_removed(done->removed);
-    reply.set_kept(done->kept);
-    return reply.SerializeAsString();
-}
-
-Result<std::string> count_excess(const cluster::ShardLook& look,
-                                 const v1::HistoryExcessQuestion& question) {
-    cluster::QueueLimits limits;
-    limits.history_age_s = question.age_seconds();
-    limits.bytes_max = question.bytes_max();
-    v1::RemoveReply reply;
-    const Status read = look.read([&](const cluster::ShardRunner& shard) {
-        reply.set_removed(shard.state().history_excess(question.client_id(), limits, shard.time()));
-        return Status();
-    });
-    if (!read.ok()) return read.error();
-    return reply.SerializeAsString();
-}
 
 void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion& question,
                v1::RequeuePlan& out) {
@@ -60,17 +34,6 @@ void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion&
     }
 }
 
-Result<std::string> plan_requeue(const cluster::ShardLook& look,
-                                 const v1::RequeuePlanQuestion& question) {
-    v1::RequeuePlan plan;
-    const Status read = look.read([&](const cluster::ShardRunner& shard) {
-        fill_plan(shard, question, plan);
-        return Status();
-    });
-    if (!read.ok()) return read.error();
-    return plan.SerializeAsString();
-}
-
 Result<std::string> fetch_recorded(const cluster::NodeLook& node,
                                    const v1::RequeueQuestion::Recorded& recorded) {
     constexpr std::chrono::seconds kFetchWithin{3};
@@ -85,8 +48,42 @@ Result<std::string> fetch_recorded(const cluster::NodeLook& node,
     return Error{ErrorCode::Unavailable, "the target's leader could not read a large message"};
 }
 
-Result<std::string> requeue_recorded(const cluster::NodeLook& node, ShardId shard,
-                                     const v1::RequeueQuestion& question) {
+}  // namespace
+
+Result<v1::RemoveReply> requests::PurgeRecorded::answer(const InspectedShard& shard,
+                                                        const Question& question) {
+    const auto done = shard.look.purge_history(
+        question.client_id(), SessionId(question.session()), question.before(),
+        question.dry_run() ? cluster::Effect::DryRun : cluster::Effect::Real);
+    if (!done.ok()) return done.error();
+    v1::RemoveReply reply;
+    reply.set_removed(done->removed);
+    reply.set_kept(done->kept);
+    return reply;
+}
+
+Result<v1::RemoveReply> requests::CountHistoryExcess::answer(const InspectedShard& shard,
+                                                             const Question& question) {
+    cluster::QueueLimits limits;
+    limits.history_age_s = question.age_seconds();
+    limits.bytes_max = question.bytes_max();
+    return shard.read<Reply>([&](const cluster::ShardRunner& runner, Reply& out) {
+        out.set_removed(runner.state().history_excess(question.client_id(), limits, runner.time()));
+        return Status();
+    });
+}
+
+Result<v1::RequeuePlan> requests::PlanRequeue::answer(const InspectedShard& shard,
+                                                      const Question& question) {
+    return shard.read<Reply>([&](const cluster::ShardRunner& runner, Reply& out) {
+        fill_plan(runner, question, out);
+        return Status();
+    });
+}
+
+Result<v1::RequeuePart> requests::RequeueRecorded::answer(const InspectedShard& shard,
+                                                          const Question& question) {
+    const cluster::NodeLook& node = shard.cluster.look();
     const Result<std::string> large =
         question.has_recorded() ? fetch_recorded(node, question.recorded()) : std::string();
     if (!large.ok()) return large.error();
@@ -99,28 +96,14 @@ Result<std::string> requeue_recorded(const cluster::NodeLook& node, ShardId shar
     };
     if (command.messages.empty() || command.messages.size() > cluster::HistoryQuery::kMessagesMax ||
         !std::ranges::all_of(command.messages, is_valid))
-        return Error{ErrorCode::InvalidArgument, "malformed admin request"};
-    const Status queued = node.shard(shard).requeue(command);
-    if (queued.ok()) return std::string();
+        return cluster::malformed_request();
+    // A new look, since the fetch may have used up the time of the first.
+    const Status queued = node.shard(shard.id).requeue(command);
+    if (queued.ok()) return Reply();
     if (queued.error().code != ErrorCode::LimitExceeded) return queued.error();
     v1::RequeuePart part;
     part.set_refused(queued.error().message);
-    return part.SerializeAsString();
-}
-
-}  // namespace
-
-Result<std::string> answer_of_history(const cluster::NodeLook& node,
-                                      const v1::ShardQuestion& question) {
-    const ShardId shard(question.shard());
-    if (question.has_purge_history())
-        return purge_recorded(node.shard(shard), question.purge_history());
-    if (question.has_history_excess())
-        return count_excess(node.shard(shard), question.history_excess());
-    if (question.has_plan_requeue())
-        return plan_requeue(node.shard(shard), question.plan_requeue());
-    if (question.has_requeue()) return requeue_recorded(node, shard, question.requeue());
-    return unknown_question();
+    return part;
 }
 
 }  // namespace quorate::broker

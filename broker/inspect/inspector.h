@@ -1,5 +1,5 @@
-// Answers what administrators ask of this node, here or at another one: see
-// proto/quorate/v1/inspect.proto.
+// Answers what administrators ask of this node, here or at another one: it passes each
+// request of requests.h to its handler.
 //
 // Thread: ask() from any; answers are made on threads of its own, which wait for loops and workers
 // so that nobody else does. Owner: the broker; stopped before loops and cluster.
@@ -10,36 +10,26 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "broker/auth/work_pool.h"
 #include "broker/frontend/front_end.h"
-#include "broker/inspect/client_finder.h"
-#include "broker/inspect/client_mover.h"
-#include "broker/inspect/connector_browser.h"
-#include "broker/inspect/connector_reader.h"
-#include "broker/inspect/connector_tester.h"
-#include "broker/inspect/loop_visit.h"
 #include "broker/inspect/node_monitor.h"
 #include "broker/inspect/own_facts.h"
-#include "broker/inspect/top_reader.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/result.h"
 
-namespace quorate::v1 {
-class ClientPageQuestion;
-class MoveOrder;
-class NodeQuestion;
-class SessionQuestion;
-class TraceQuestion;
-class UpkeepQuestion;
-}  // namespace quorate::v1
+namespace quorate::broker::connector {
+class Manager;
+}
 
 namespace quorate::broker {
 
 class Rebalancer;
 class UsageExchange;
+struct InspectedNode;
 
 class Inspector {
   public:
@@ -62,36 +52,18 @@ class Inspector {
         const UsageExchange& tenants;
     };
     explicit Inspector(Parts parts);
+    ~Inspector();
+    Inspector(const Inspector&) = delete;
+    Inspector& operator=(const Inspector&) = delete;
 
-    void ask(std::string question, cluster::BrokerReply reply);
+    void ask(std::string request, cluster::BrokerReply reply);
     void stop();
 
   private:
-    void dispatch(const std::string& bytes, const cluster::BrokerReply& reply);
-    [[nodiscard]] Result<std::string> answer(const v1::NodeQuestion& question);
-    [[nodiscard]] Result<std::string> clients(const v1::ClientPageQuestion& question);
-    [[nodiscard]] Result<std::string> sessions(const v1::SessionQuestion& question) const;
-    [[nodiscard]] Result<std::string> disconnect(const std::string& client_id);
-    [[nodiscard]] Result<std::string> topic(const std::string& name);
-    [[nodiscard]] Result<std::string> trace(const v1::TraceQuestion& question) const;
-    [[nodiscard]] std::string figures() const;
-    [[nodiscard]] Result<std::string> move(const v1::MoveOrder& order);
-    [[nodiscard]] std::string debug() const;
-
-    const Parts parts_;
-    const LoopVisit loops_;
-    ClientFinder finder_{parts_.cluster, parts_.loops, parts_.listeners};
-    TopReader top_{parts_.loops};
-    ClientMover mover_{parts_.loops, parts_.status, kWithin};
-    ConnectorTester tester_;
-    ConnectorBrowser browser_;
+    const std::unique_ptr<InspectedNode> node_;
     // Keeps slow questions from making this node look unresponsive in the overview.
     WorkPool monitor_thread_{"monitor", 1, kWaitingMax};
     WorkPool threads_{"inspector", kThreads, kWaitingMax};  // last: its tasks use the rest
 };
-
-// This node's part of the service quorate.v1.Upkeep: inspector_upkeep.cpp.
-[[nodiscard]] Result<std::string> answer_of_upkeep(const Inspector::Parts& parts,
-                                                   const v1::UpkeepQuestion& question);
 
 }  // namespace quorate::broker

@@ -5,13 +5,11 @@
 #include <fstream>
 #include <sstream>
 
-#include <quorate/v1/inspect.pb.h>
 #include <unistd.h>
 
-#include "broker/inspect/inspector.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/node_report.h"
 #include "cluster/runtime/damage_watch.h"
-#include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
 namespace {
@@ -25,7 +23,7 @@ uint64_t number_at(std::string_view text) {
 }
 
 // Those of `all` that are asked for.
-std::string tail_of(std::vector<v1::Line> all, const v1::TailRequest& request, uint32_t self) {
+v1::TailReply tail_of(std::vector<v1::Line> all, const v1::TailRequest& request, uint32_t self) {
     for (const v1::Line& read : request.after()) {
         if (read.node() != self) continue;
         std::erase_if(all, [&read](const v1::Line& each) {
@@ -38,7 +36,7 @@ std::string tail_of(std::vector<v1::Line> all, const v1::TailRequest& request, u
         all[at].set_node(self);
         *reply.add_lines() = std::move(all[at]);
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
 std::vector<v1::Line> log_lines(const Logger& logger, Incarnation start) {
@@ -53,109 +51,9 @@ std::vector<v1::Line> log_lines(const Logger& logger, Incarnation start) {
     return out;
 }
 
-Result<std::string> audit(const OwnFacts& facts, const v1::TailRequest& request, uint32_t self) {
-    constexpr std::string_view kNumber = "{\"n\":";
-    const std::string& file = request.clients() ? facts.clients_audit_file : facts.audit_file;
-    if (!std::ifstream(file))
-        return Error{ErrorCode::NotFound, "this node has no audit log; set audit.enabled"};
-    std::istringstream in(end_of_log(file));
-    std::vector<v1::Line> all;
-    // A line without its end is still being written.
-    for (std::string text; std::getline(in, text) && !in.eof();) {
-        if (!text.starts_with(kNumber)) continue;
-        v1::Line& line = all.emplace_back();
-        line.set_number(number_at(text.substr(kNumber.size())));
-        line.set_text(readable(text));
-    }
-    return tail_of(std::move(all), request, self);
-}
-
 const char* changes_with(const OptionRow& row) {
     if (row.change == Change::Live) return can_be_set(row) ? "config set" : "reload";
     return row.change == Change::Restart ? "restart" : "first start";
-}
-
-Result<std::string> set_options(const OwnFacts& facts, const v1::OptionSetRequest& request,
-                                uint32_t self) {
-    const auto changes = facts.set_options({{request.set().begin(), request.set().end()},
-                                            {request.unset().begin(), request.unset().end()},
-                                            request.replace(),
-                                            request.document(),
-                                            request.dry_run()});
-    if (!changes.ok()) return Error{changes.error().code, readable(changes.error().message)};
-    v1::OptionSetReply reply;
-    for (const OptionChange& each : *changes) {
-        v1::OptionChange& out = *reply.add_changes();
-        out.set_option(each.option);
-        out.set_node(self);
-        out.set_before(each.before);
-        out.set_after(each.after);
-    }
-    return reply.SerializeAsString();
-}
-
-std::string switch_listeners(const OwnFacts& facts, const v1::SwitchRequest& request,
-                             uint32_t self) {
-    v1::ListenerListReply reply;
-    for (ListenerGroup* each : facts.listeners) {
-        const std::string url = each->text();
-        if (url != request.listener() && !url.starts_with(request.listener() + "://")) continue;
-        if (!request.dry_run()) each->set_enabled(request.enabled());
-        v1::Listener& out = *reply.add_listeners();
-        fill(*each, out);
-        out.set_node(self);
-        out.set_enabled(request.enabled());
-    }
-    return reply.SerializeAsString();
-}
-
-Result<std::string> snapshot(const Inspector::Parts& parts, uint32_t self) {
-    const auto log_bytes = [&parts] {
-        uint64_t sum = 0;
-        for (const cluster::ReplicaLook& each : parts.cluster.look().replicas())
-            sum += each.log_bytes;
-        return sum;
-    };
-    v1::SnapshotReply reply;
-    v1::SnapshotMade& out = *reply.add_nodes();
-    out.set_node(self);
-    out.set_log_bytes_before(log_bytes());
-    if (Status made = parts.own.snapshot(); !made.ok()) return made.error();
-    log_bytes();  // workers cut at the end of a turn, and this may still be a part of that one
-    out.set_log_bytes(log_bytes());
-    return reply.SerializeAsString();
-}
-
-std::string scrub(storage::Scrubber& scrubber, bool start, uint32_t self) {
-    if (start) scrubber.request();
-    const storage::ScrubState state = scrubber.state();
-    v1::ScrubReply reply;
-    v1::ScrubState& out = *reply.add_nodes();
-    out.set_node(self);
-    out.set_running(state.running);
-    out.set_complete(state.complete);
-    out.set_checked_bytes(state.checked_bytes);
-    out.set_total_bytes(state.total_bytes);
-    for (const std::string& file : state.damaged)
-        out.add_damaged(readable(file));
-    return reply.SerializeAsString();
-}
-
-Result<std::string> samples(const std::string& page, const std::string& part, uint32_t self) {
-    v1::MetricListReply reply;
-    std::istringstream in(page);
-    for (std::string line; std::getline(in, line);) {
-        const std::size_t blank = line.rfind(' ');
-        if (line.starts_with('#') || blank == std::string::npos || line.find(part) >= blank)
-            continue;
-        v1::Sample& out = *reply.add_samples();
-        out.set_metric(line.substr(0, blank));
-        out.set_node(self);
-        out.set_value(std::strtod(line.c_str() + blank, nullptr));
-    }
-    if (reply.samples().empty())
-        return Error{ErrorCode::NotFound, "no metric name contains " + part};
-    return reply.SerializeAsString();
 }
 
 // Spec: proc(5). A thread that has just ended is left out.
@@ -188,21 +86,8 @@ void add_thread(const std::filesystem::path& folder, uint32_t self, v1::ThreadLi
     out.set_major_faults(number_at(fields[kFaults]));
 }
 
-Result<std::string> threads(uint32_t self) {
-    v1::ThreadListReply reply;
-    std::error_code error;
-    for (std::filesystem::directory_iterator at("/proc/self/task", error), end; !error && at != end;
-         at.increment(error)) {
-        add_thread(at->path(), self, reply);
-    }
-    if (error) return Error{ErrorCode::Io, "/proc/self/task: " + error.message()};
-    return reply.SerializeAsString();
-}
-
-Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuestion& asked,
-                           uint32_t self) {
-    const bool ends = asked.has_stop_trace();
-    const v1::RecordRequest& request = ends ? asked.stop_trace() : asked.start_trace();
+Result<v1::TraceTailReply> record(const Inspector::Parts& parts, const v1::RecordRequest& request,
+                                  bool ends, uint32_t self) {
     const bool timed =
         request.seconds() > 0 && std::chrono::seconds(request.seconds()) <= TraceHub::kKeptMax;
     if (request.name().empty() || request.name().size() > kTraceNameBytesMax || !(ends || timed)) {
@@ -231,11 +116,36 @@ Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuesti
     }
     for (v1::TraceLine& line : *reply.mutable_lines())
         line.set_node(self);
-    return reply.SerializeAsString();
+    return reply;
 }
 
-Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest& request,
-                            uint32_t self) {
+}  // namespace
+
+Result<v1::TailReply> requests::TailLog::answer(InspectedNode& node, const Question& request) {
+    return tail_of(log_lines(*node.own.logger, node.cluster.incarnation()), request,
+                   node.id.value());
+}
+
+Result<v1::TailReply> requests::TailAudit::answer(InspectedNode& node, const Question& request) {
+    constexpr std::string_view kNumber = "{\"n\":";
+    const std::string& file = request.clients() ? node.own.clients_audit_file : node.own.audit_file;
+    if (!std::ifstream(file))
+        return Error{ErrorCode::NotFound, "this node has no audit log; set audit.enabled"};
+    std::istringstream in(end_of_log(file));
+    std::vector<v1::Line> all;
+    // A line without its end is still being written.
+    for (std::string text; std::getline(in, text) && !in.eof();) {
+        if (!text.starts_with(kNumber)) continue;
+        v1::Line& line = all.emplace_back();
+        line.set_number(number_at(text.substr(kNumber.size())));
+        line.set_text(readable(text));
+    }
+    return tail_of(std::move(all), request, node.id.value());
+}
+
+Result<v1::OptionListReply> requests::ListOptions::answer(InspectedNode& node,
+                                                          const Question& request) {
+    const ConfigSnapshot running = node.own.config();
     const std::string& name = request.name();
     const Config defaults;
     v1::OptionListReply reply;
@@ -243,7 +153,7 @@ Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest
         if (!name.empty() && row.path != name && !row.path.starts_with(name + ".")) continue;
         v1::Option& out = *reply.add_options();
         out.set_option(std::string(row.path));
-        out.set_node(self);
+        out.set_node(node.id.value());
         out.set_value(readable(value_text(row, running.config)));
         out.set_held(running.held.holds(row));
         out.set_type(type_text(row));
@@ -251,7 +161,7 @@ Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest
         out.set_changes_with(changes_with(row));
         out.set_meaning(std::string(row.text));
     }
-    if (!reply.options().empty()) return reply.SerializeAsString();
+    if (!reply.options().empty()) return reply;
     constexpr std::size_t kShownBytesMax = 100;
     const std::string shown = readable(name.substr(0, kShownBytesMax));
     const std::string near(nearest_option(shown));
@@ -259,38 +169,111 @@ Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest
                  "unknown option " + shown + (near.empty() ? "" : "; did you mean " + near + "?")};
 }
 
-}  // namespace
-
-Result<std::string> answer_of_upkeep(const Inspector::Parts& parts,
-                                     const v1::UpkeepQuestion& question) {
-    const Incarnation start = parts.cluster.incarnation();
-    const uint32_t self = node_of(start).value();
-    switch (question.about_case()) {
-        case v1::UpkeepQuestion::kLog:
-            return tail_of(log_lines(*parts.own.logger, start), question.log(), self);
-        case v1::UpkeepQuestion::kAudit:
-            return audit(parts.own, question.audit(), self);
-        case v1::UpkeepQuestion::kOptions:
-            return options(parts.own.config(), question.options(), self);
-        case v1::UpkeepQuestion::kSetOptions:
-            return set_options(parts.own, question.set_options(), self);
-        case v1::UpkeepQuestion::kListener:
-            return switch_listeners(parts.own, question.listener(), self);
-        case v1::UpkeepQuestion::kSnapshot:
-            return snapshot(parts, self);
-        case v1::UpkeepQuestion::kScrub:
-            return scrub(parts.cluster.damage().scrubber(), question.scrub().start(), self);
-        case v1::UpkeepQuestion::kMetrics:
-            return samples(parts.metrics_page(), question.metrics().name(), self);
-        case v1::UpkeepQuestion::kThreads:
-            return threads(self);
-        case v1::UpkeepQuestion::kStartTrace:
-        case v1::UpkeepQuestion::kStopTrace:
-            return record(parts, question, self);
-        case v1::UpkeepQuestion::ABOUT_NOT_SET:
-            break;
+Result<v1::OptionSetReply> requests::SetOptions::answer(InspectedNode& node,
+                                                        const Question& request) {
+    const auto changes = node.own.set_options({{request.set().begin(), request.set().end()},
+                                               {request.unset().begin(), request.unset().end()},
+                                               request.replace(),
+                                               request.document(),
+                                               request.dry_run()});
+    if (!changes.ok()) return Error{changes.error().code, readable(changes.error().message)};
+    v1::OptionSetReply reply;
+    for (const OptionChange& each : *changes) {
+        v1::OptionChange& out = *reply.add_changes();
+        out.set_option(each.option);
+        out.set_node(node.id.value());
+        out.set_before(each.before);
+        out.set_after(each.after);
     }
-    return unknown_question();
+    return reply;
+}
+
+Result<v1::ListenerListReply> requests::SwitchListener::answer(InspectedNode& node,
+                                                               const Question& request) {
+    v1::ListenerListReply reply;
+    for (ListenerGroup* each : node.own.listeners) {
+        const std::string url = each->text();
+        if (url != request.listener() && !url.starts_with(request.listener() + "://")) continue;
+        if (!request.dry_run()) each->set_enabled(request.enabled());
+        v1::Listener& out = *reply.add_listeners();
+        fill(*each, out);
+        out.set_node(node.id.value());
+        out.set_enabled(request.enabled());
+    }
+    return reply;
+}
+
+Result<v1::SnapshotReply> requests::TakeSnapshot::answer(InspectedNode& node, const Question&) {
+    const auto log_bytes = [&node] {
+        uint64_t sum = 0;
+        for (const cluster::ReplicaLook& each : node.cluster.look().replicas())
+            sum += each.log_bytes;
+        return sum;
+    };
+    v1::SnapshotReply reply;
+    v1::SnapshotMade& out = *reply.add_nodes();
+    out.set_node(node.id.value());
+    out.set_log_bytes_before(log_bytes());
+    if (Status made = node.own.snapshot(); !made.ok()) return made.error();
+    log_bytes();  // workers cut at the end of a turn, and this may still be a part of that one
+    out.set_log_bytes(log_bytes());
+    return reply;
+}
+
+Result<v1::ScrubReply> requests::ScrubFiles::answer(InspectedNode& node, const Question& request) {
+    storage::Scrubber& scrubber = node.cluster.damage().scrubber();
+    if (request.start()) scrubber.request();
+    const storage::ScrubState state = scrubber.state();
+    v1::ScrubReply reply;
+    v1::ScrubState& out = *reply.add_nodes();
+    out.set_node(node.id.value());
+    out.set_running(state.running);
+    out.set_complete(state.complete);
+    out.set_checked_bytes(state.checked_bytes);
+    out.set_total_bytes(state.total_bytes);
+    for (const std::string& file : state.damaged)
+        out.add_damaged(readable(file));
+    return reply;
+}
+
+Result<v1::MetricListReply> requests::ListMetrics::answer(InspectedNode& node,
+                                                          const Question& request) {
+    const std::string& part = request.name();
+    v1::MetricListReply reply;
+    std::istringstream in(node.metrics_page());
+    for (std::string line; std::getline(in, line);) {
+        const std::size_t blank = line.rfind(' ');
+        if (line.starts_with('#') || blank == std::string::npos || line.find(part) >= blank)
+            continue;
+        v1::Sample& out = *reply.add_samples();
+        out.set_metric(line.substr(0, blank));
+        out.set_node(node.id.value());
+        out.set_value(std::strtod(line.c_str() + blank, nullptr));
+    }
+    if (reply.samples().empty())
+        return Error{ErrorCode::NotFound, "no metric name contains " + part};
+    return reply;
+}
+
+Result<v1::ThreadListReply> requests::ListThreads::answer(InspectedNode& node, const Question&) {
+    v1::ThreadListReply reply;
+    std::error_code error;
+    for (std::filesystem::directory_iterator at("/proc/self/task", error), end; !error && at != end;
+         at.increment(error)) {
+        add_thread(at->path(), node.id.value(), reply);
+    }
+    if (error) return Error{ErrorCode::Io, "/proc/self/task: " + error.message()};
+    return reply;
+}
+
+Result<v1::TraceTailReply> requests::StartTrace::answer(InspectedNode& node,
+                                                        const Question& request) {
+    return record(node, request, false, node.id.value());
+}
+
+Result<v1::TraceTailReply> requests::StopTrace::answer(InspectedNode& node,
+                                                       const Question& request) {
+    return record(node, request, true, node.id.value());
 }
 
 }  // namespace quorate::broker

@@ -246,7 +246,7 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts, const BacklogReport&
     return out;
 }
 
-std::string NodeMonitor::overview(const OwnFacts& facts) const {
+v1::OverviewPart NodeMonitor::overview(const OwnFacts& facts) const {
     parts_.refresh_metrics();
     v1::OverviewPart part;
     fill(parts_.metrics, parts_.cluster.counts(), *part.mutable_figures());
@@ -268,16 +268,16 @@ std::string NodeMonitor::overview(const OwnFacts& facts) const {
     node.set_disk_used_bytes(found.disk_used_bytes);
     add_node_usage(parts_.cluster, facts, parts_.metrics, busy_cores_, part);
     add_most_denied(parts_.status.denied_clients, part);
-    return part.SerializeAsString();
+    return part;
 }
 
-std::string NodeMonitor::history(uint64_t after_ms) const {
+v1::HistoryPart NodeMonitor::history(uint64_t after_ms) const {
     v1::HistoryPart part;
     {
         const std::lock_guard lock(mutex_);
         parts_.history.read(after_ms, part);
     }
-    return part.SerializeAsString();
+    return part;
 }
 
 }  // namespace quorate::broker

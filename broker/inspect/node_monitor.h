@@ -19,6 +19,11 @@
 #include "broker/inspect/offline_queues.h"
 #include "broker/inspect/own_facts.h"
 
+namespace quorate::v1 {
+class HistoryPart;
+class OverviewPart;
+}  // namespace quorate::v1
+
 namespace quorate::broker {
 
 class NodeMonitor {
@@ -37,10 +42,8 @@ class NodeMonitor {
 
     // About once a second.
     void sample();
-    // An OverviewPart.
-    [[nodiscard]] std::string overview(const OwnFacts& facts) const;
-    // A HistoryPart.
-    [[nodiscard]] std::string history(uint64_t after_ms) const;
+    [[nodiscard]] v1::OverviewPart overview(const OwnFacts& facts) const;
+    [[nodiscard]] v1::HistoryPart history(uint64_t after_ms) const;
 
   private:
     [[nodiscard]] uint64_t queued() const;

@@ -4,12 +4,10 @@
 #include <cmath>
 #include <map>
 
-#include <quorate/v1/inspect.pb.h>
-#include <quorate/v1/nodes.pb.h>
-
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "broker/inspect/inspected.h"
 #include "broker/metrics/memory_watch.h"
 #include "cluster/runtime/cluster_survey.h"
 #include "cluster/runtime/damage_watch.h"
@@ -44,52 +42,81 @@ void add_faults(const cluster::Cluster& cluster, const std::vector<cluster::Repl
     }
 }
 
-std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint32_t self) {
+Result<v1::ReloadReply> reload(const OwnFacts& facts, ReloadScope scope, uint32_t self) {
+    const auto outcome = facts.reload(scope);
+    if (!outcome.ok()) return outcome.error();
+    v1::ReloadReply reply;
+    v1::Reloaded& out = *reply.add_nodes();
+    out.set_node(self);
+    out.set_complete(outcome->problems.empty());
+    for (const std::string& option : outcome->changed)
+        out.add_changed(option);
+    for (const std::string& problem : outcome->problems)
+        out.add_problems(readable(without_url_paths(problem)));
+    for (const std::string& opened : outcome->opens)
+        out.add_opens(readable(without_url_paths(opened)));
+    return reply;
+}
+
+}  // namespace
+
+void fill(const ListenerGroup& listener, v1::Listener& out) {
+    const ListenerCounts counts = listener.counts();
+    out.set_url(listener.text());
+    out.set_connections(counts.connections);
+    out.set_max_connections(listener.connections_max());
+    out.set_accepted(counts.accepted);
+    out.set_refused(counts.refused_full + counts.refused_rate + counts.refused_address);
+    out.set_enabled(listener.enabled());
+}
+
+Result<v1::NodeShowReply> requests::ShowNode::answer(InspectedNode& node, const Nothing&) {
     v1::NodeShowReply reply;
     v1::NodeDetail& out = *reply.add_nodes();
-    out.set_node(self);
-    out.set_version(facts.version);
-    out.set_revision(facts.revision);
-    out.set_not_ready(facts.not_ready());
+    out.set_node(node.id.value());
+    out.set_version(node.own.version);
+    out.set_revision(node.own.revision);
+    out.set_not_ready(node.own.not_ready());
     out.set_ready(out.not_ready().empty());
-    const auto uptime = SystemClock().now() - facts.started;
+    const auto uptime = SystemClock().now() - node.own.started;
     out.set_uptime_seconds(static_cast<uint64_t>(uptime / std::chrono::seconds(1)));
-    out.set_clients(facts.clients());
+    out.set_clients(node.own.clients());
     out.set_memory_bytes(resident_bytes());
-    const storage::DiskUse disk = storage::disk_use(facts.data_dir);
+    const storage::DiskUse disk = storage::disk_use(node.own.data_dir);
     out.set_disk_bytes(disk.bytes_total);
     out.set_disk_used_bytes(disk.bytes_used);
-    out.set_disk_full(facts.disk_full());
-    const std::vector<cluster::ReplicaLook> replicas = cluster.look().replicas();
+    out.set_disk_full(node.own.disk_full());
+    const std::vector<cluster::ReplicaLook> replicas = node.cluster.look().replicas();
     out.set_replicas_stopped(
         static_cast<uint32_t>(std::ranges::count(replicas, false, &cluster::ReplicaLook::sound)));
-    add_faults(cluster, replicas, out);
-    if (std::ranges::any_of(facts.listeners, &ListenerGroup::out_of_descriptors))
+    add_faults(node.cluster, replicas, out);
+    if (std::ranges::any_of(node.own.listeners, &ListenerGroup::out_of_descriptors))
         out.add_faults("out of file descriptors, so it accepts no connections");
-    for (const ListenerGroup* each : facts.listeners) {
+    for (const ListenerGroup* each : node.own.listeners) {
         if (each->full()) out.add_faults(readable(each->text()) + " is at max_connections");
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
-std::string listeners(const OwnFacts& facts, uint32_t self) {
+Result<v1::ListenerListReply> requests::ListListeners::answer(InspectedNode& node, const Nothing&) {
     v1::ListenerListReply reply;
-    for (const ListenerGroup* each : facts.listeners) {
+    for (const ListenerGroup* each : node.own.listeners) {
         v1::Listener& out = *reply.add_listeners();
         fill(*each, out);
-        out.set_node(self);
+        out.set_node(node.id.value());
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
-std::string certificates(const OwnFacts& facts, uint32_t self) {
+Result<v1::CertificateListReply> requests::ListCertificates::answer(InspectedNode& node,
+                                                                    const Nothing&) {
     using Days = std::chrono::duration<double, std::chrono::days::period>;
     v1::CertificateListReply reply;
-    for (const CertificateFacts& each : facts.certificates()) {
+    for (const CertificateFacts& each : node.own.certificates()) {
         v1::Certificate& out =
             each.revocation_list ? *reply.add_revocation_lists() : *reply.add_certificates();
         out.set_use(each.use);
-        out.set_node(self);
+        out.set_node(node.id.value());
         out.set_subject(each.subject);
         out.set_issuer(each.issuer);
         out.set_not_after(
@@ -105,81 +132,38 @@ std::string certificates(const OwnFacts& facts, uint32_t self) {
             out.set_problem(fmt::format("the revocation list in \"{}\" {} at {}", out.file(),
                                         left.count() < 0 ? "expired" : "expires", out.not_after()));
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
-Result<std::string> reload(const OwnFacts& facts, ReloadScope scope, uint32_t self) {
-    const auto outcome = facts.reload(scope);
-    if (!outcome.ok()) return outcome.error();
-    v1::ReloadReply reply;
-    v1::Reloaded& out = *reply.add_nodes();
-    out.set_node(self);
-    out.set_complete(outcome->problems.empty());
-    for (const std::string& option : outcome->changed)
-        out.add_changed(option);
-    for (const std::string& problem : outcome->problems)
-        out.add_problems(readable(without_url_paths(problem)));
-    for (const std::string& opened : outcome->opens)
-        out.add_opens(readable(without_url_paths(opened)));
-    return reply.SerializeAsString();
-}
-
-std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
+Result<v1::ReplicaListReply> requests::ListReplicas::answer(InspectedNode& node, const Nothing&) {
     v1::ReplicaListReply reply;
-    const std::vector<cluster::ReplicaLook> looks = cluster.look().replicas();
-    cluster::list_replicas(looks, cluster.damage().scrubber().state().damaged_groups, NodeId(self),
+    const std::vector<cluster::ReplicaLook> looks = node.cluster.look().replicas();
+    cluster::list_replicas(looks, node.cluster.damage().scrubber().state().damaged_groups, node.id,
                            reply);
     for (std::size_t at = 0; at < looks.size(); ++at)
         reply.mutable_replicas(static_cast<int>(at))->set_failure(readable(looks[at].failure));
-    return reply.SerializeAsString();
+    return reply;
 }
 
-}  // namespace
-
-Error unknown_question() {
-    return {ErrorCode::InvalidArgument,
-            "this node runs an older version that does not support the request; upgrade it"};
+Result<v1::ReloadReply> requests::ReloadCertificates::answer(InspectedNode& node, const Nothing&) {
+    return reload(node.own, ReloadScope::Certificates, node.id.value());
 }
 
-void fill(const ListenerGroup& listener, v1::Listener& out) {
-    const ListenerCounts counts = listener.counts();
-    out.set_url(listener.text());
-    out.set_connections(counts.connections);
-    out.set_max_connections(listener.connections_max());
-    out.set_accepted(counts.accepted);
-    out.set_refused(counts.refused_full + counts.refused_rate + counts.refused_address);
-    out.set_enabled(listener.enabled());
+Result<v1::ReloadReply> requests::ReloadConfig::answer(InspectedNode& node, const Nothing&) {
+    return reload(node.own, ReloadScope::Everything, node.id.value());
 }
 
-Result<std::string> answer_of_node(const cluster::Cluster& cluster, const OwnFacts& facts,
-                                   const v1::OwnQuestion& question) {
-    const uint32_t self = node_of(cluster.incarnation()).value();
-    switch (question.about_case()) {
-        case v1::OwnQuestion::kDetail:
-            return detail(cluster, facts, self);
-        case v1::OwnQuestion::kListeners:
-            return listeners(facts, self);
-        case v1::OwnQuestion::kCertificates:
-            return certificates(facts, self);
-        case v1::OwnQuestion::kReloadCertificates:
-            return reload(facts, ReloadScope::Certificates, self);
-        case v1::OwnQuestion::kReloadConfig:
-            return reload(facts, ReloadScope::Everything, self);
-        case v1::OwnQuestion::kReplicas:
-            return replicas(cluster, self);
-        case v1::OwnQuestion::kImpairment:
-            return cluster.impairment();
-        case v1::OwnQuestion::kHandOver: {
-            const v1::HandOverQuestion& asked = question.hand_over();
-            const Status begun =
-                cluster.look().hand_over(GroupId(asked.group()), NodeId(asked.node()));
-            if (!begun.ok()) return begun.error();
-            return std::string();
-        }
-        case v1::OwnQuestion::ABOUT_NOT_SET:
-            break;
-    }
-    return unknown_question();
+Result<std::string> requests::ReportImpairment::answer(InspectedNode& node, const Nothing&) {
+    return node.cluster.impairment();
+}
+
+// It answers as soon as the hand-over has begun.
+Result<cluster::Nothing> requests::HandOverGroup::answer(InspectedNode& node,
+                                                         const Question& question) {
+    const Status begun =
+        node.cluster.look().hand_over(GroupId(question.group()), NodeId(question.node()));
+    if (!begun.ok()) return begun.error();
+    return Nothing();
 }
 
 }  // namespace quorate::broker

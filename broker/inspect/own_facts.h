@@ -22,9 +22,8 @@
 #include "proto/base/result.h"
 
 namespace quorate::v1 {
-class OwnQuestion;
 class Listener;
-}  // namespace quorate::v1
+}
 
 namespace quorate::broker {
 
@@ -67,13 +66,7 @@ struct OwnFacts {
     std::string clients_audit_file;
 };
 
-// For a question of a later version.
-[[nodiscard]] Error unknown_question();
 // All but its node.
 void fill(const ListenerGroup& listener, v1::Listener& out);
-
-[[nodiscard]] Result<std::string> answer_of_node(const cluster::Cluster& cluster,
-                                                 const OwnFacts& facts,
-                                                 const v1::OwnQuestion& question);
 
 }  // namespace quorate::broker

@@ -109,20 +109,20 @@ Status read_shard_queue(const cluster::ShardRunner& shard, const v1::QueueQuesti
                                     : read_group_queue(shard, question, out);
 }
 
-Result<std::string> read_memory_queue(const std::vector<FrontEnd*>& loops,
-                                      const v1::QueueQuestion& question,
-                                      std::chrono::milliseconds within) {
+Result<v1::QueuePart> read_memory_queue(const std::vector<FrontEnd*>& loops,
+                                        const v1::QueueQuestion& question,
+                                        std::chrono::milliseconds within) {
     const Error gone{ErrorCode::NotFound, question.client_id() + " has no session"};
     if (question.loop() >= loops.size()) return gone;
     FrontEnd& loop = *loops[question.loop()];
-    auto answer = on_loop(loop, within, [&loop, question, gone]() -> Result<std::string> {
+    auto answer = on_loop(loop, within, [&loop, question, gone]() -> Result<v1::QueuePart> {
         const Client* client = loop.client(question.slot());
         if (client == nullptr || client->client_id() != question.client_id()) return gone;
         v1::QueuePart out;
         const QueueSource source = memory_source(client->channel().pending(), loop.now());
         if (const Status read = read_queue_page(source, question, out); !read.ok())
             return read.error();
-        return out.SerializeAsString();
+        return out;
     });
     if (!answer) return loop_is_busy();
     return std::move(*answer);

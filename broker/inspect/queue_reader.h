@@ -27,8 +27,8 @@ class FrontEnd;
 [[nodiscard]] Status read_shard_queue(const cluster::ShardRunner& shard,
                                       const v1::QueueQuestion& question, v1::QueuePart& out);
 // A serialized QueuePart. Thread: one that may wait.
-[[nodiscard]] Result<std::string> read_memory_queue(const std::vector<FrontEnd*>& loops,
-                                                    const v1::QueueQuestion& question,
-                                                    std::chrono::milliseconds within);
+[[nodiscard]] Result<v1::QueuePart> read_memory_queue(const std::vector<FrontEnd*>& loops,
+                                                      const v1::QueueQuestion& question,
+                                                      std::chrono::milliseconds within);
 
 }  // namespace quorate::broker

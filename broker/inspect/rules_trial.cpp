@@ -1,5 +1,9 @@
-#include "broker/inspect/rules_trial.h"
-
+// Counts and lists the subscriptions of this node's clients that an ACL change would end, and for a
+// dry run the clients whose rights would change.
+//
+// Thread: the inspector's. Errors: those of OwnFacts::rules_with. Bounded: a loop judges about 128
+// subscriptions a turn; after a second, or 5,000 durable clients, the answer says that it is
+// partial.
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -7,12 +11,11 @@
 #include <set>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include <fmt/format.h>
 
 #include "broker/admin/rules_impact.h"
 #include "broker/inspect/client_reader.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/security/access_file.h"
 #include "broker/security/rule_findings.h"
@@ -227,29 +230,29 @@ class RulesTrial {
 
 }  // namespace
 
-Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFacts& facts,
-                              const v1::RulesTrialQuestion& question) {
+Result<v1::RulesTrialPart> requests::TryRules::answer(InspectedNode& node,
+                                                      const Question& question) {
     RulesChanges changes(question.more().begin(), question.more().end());
     if (!question.name().empty()) changes[question.name()] = question.text();
-    const auto rules = facts.rules_with(changes, question.open());
+    const auto rules = node.own.rules_with(changes, question.open());
     if (!rules.ok()) return rules.error();
     if (question.selected_tenants()) {
         v1::RulesTrialPart part;
         for (const AccessRules* own : rules_of_listeners(rules->get()))
             part.mutable_selected_tenants()->Add(own->selected().begin(), own->selected().end());
-        return part.SerializeAsString();
+        return part;
     }
     auto trial = std::make_unique<RulesTrial>(*rules, question);
     trial->part().mutable_counts()->set_opens_all_topics(!changes.empty() &&
                                                          leaves_open(rules->get()));
     warn_of_unruled(rules->get(), question.context(), *trial->part().mutable_counts());
     const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
-    for (std::size_t at = 0; at < loops.size();) {
+    for (std::size_t at = 0; at < node.loops.size();) {
         if (std::chrono::steady_clock::now() >= deadline) {
             trial->part().mutable_counts()->set_counted_all(false);
             break;
         }
-        FrontEnd& loop = *loops[at];
+        FrontEnd& loop = *node.loops[at];
         auto back = on_loop(loop, kTrialWithin, [&loop, moved = std::move(trial)]() mutable {
             const bool more = moved->turn(loop);
             return std::pair(std::move(moved), more);
@@ -258,7 +261,7 @@ Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFact
         trial = std::move(back->first);
         if (!back->second) ++at;
     }
-    return trial->part().SerializeAsString();
+    return std::move(trial->part());
 }
 
 }  // namespace quorate::broker

@@ -1,23 +1,22 @@
-#include "broker/inspect/shard_reader.h"
-
+// This node's part of the service quorate.v1.Shards: pages of what its shards and loops hold, and
+// what is removed from shards.
+//
+// Thread: the inspector's; pages are filled on the worker or loop. Errors: as ShardLook;
+// InvalidArgument for a topic, filter or place that is none. Bounded: a page has 500 entries and
+// about 512 KiB at most, of no more sessions or topics than that, so it may be empty and not the
+// last.
 #include <algorithm>
 #include <charconv>
-
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/services/retained_sweep.h"
 #include "broker/inspect/client_reader.h"
-#include "broker/inspect/dead_letter_reader.h"
 #include "broker/inspect/flow_fields.h"
-#include "broker/inspect/history_answers.h"
-#include "broker/inspect/loop_visit.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/message_fields.h"
-#include "broker/inspect/own_facts.h"
 #include "broker/inspect/queue_reader.h"
 #include "broker/inspect/tenant_holdings.h"
-#include "broker/inspect/waiting_reader.h"
 #include "broker/tracing/patterns.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/topic.h"
@@ -32,8 +31,6 @@ using cluster::ShardRunner;
 constexpr uint32_t kPageEntries = 500;
 constexpr std::size_t kPageBytes = 512U << 10;
 constexpr std::size_t kReadBytes = 4U << 20;  // of payloads, which a worker reads for one page
-// A shard that takes longer is asked by itself later, and holds no other up.
-constexpr std::chrono::milliseconds kConfirmedWithin{250};
 
 // What a page still takes.
 class Room {
@@ -192,10 +189,6 @@ Status read(const ShardRunner& shard, const GroupListRequest& request,
     return {};
 }
 
-Status read(const ShardRunner& shard, const v1::QueueQuestion& question, v1::QueuePart& out) {
-    return read_shard_queue(shard, question, out);
-}
-
 // A page that may end, and begin, in the middle of a client.
 struct SubscriptionPage {
     const v1::ListRequest& request;
@@ -280,49 +273,120 @@ Status read(const ShardRunner& shard, const std::string& topic, v1::RetainedGetR
     });
 }
 
-template <typename Reply, typename Asked>
-Result<std::string> look_at(const ShardLook& look, const Asked& asked) {
-    Reply reply;
-    const Status status =
-        look.read([&](const ShardRunner& shard) { return read(shard, asked, reply); });
-    if (!status.ok()) return status.error();
-    return reply.SerializeAsString();
+template <typename Reply>
+Result<Reply> look_at(const InspectedShard& shard, const auto& asked) {
+    return shard.read<Reply>(
+        [&](const ShardRunner& runner, Reply& out) { return read(runner, asked, out); });
 }
 
 cluster::Effect effect_of(bool dry_run) {
     return dry_run ? cluster::Effect::DryRun : cluster::Effect::Real;
 }
 
-Result<std::string> removal_reply(const Result<cluster::Removal>& done, bool dry_run) {
+Result<v1::RemoveReply> removal_reply(const Result<cluster::Removal>& done, bool dry_run) {
     if (!done.ok()) return done.error();
     v1::RemoveReply reply;
     reply.set_removed(done->removed);
     reply.set_kept(done->kept);
     reply.set_dry_run(dry_run);
-    return reply.SerializeAsString();
+    return reply;
 }
 
-Result<std::string> remove(const ShardLook& look, decltype(&ShardLook::end_session) how,
-                           const v1::RemoveRequest& request) {
+Result<v1::RemoveReply> remove(const ShardLook& look, decltype(&ShardLook::end_session) how,
+                               const v1::RemoveRequest& request) {
     return removal_reply((look.*how)(request.name(), effect_of(request.dry_run())),
                          request.dry_run());
 }
 
-Result<std::string> remove_away(const ShardLook& look, const v1::RemoveAwayRequest& request) {
+}  // namespace
+
+Result<v1::SessionListReply> requests::ListSessions::answer(const InspectedShard& shard,
+                                                            const Question& question) {
+    return look_at<Reply>(shard, question);
+}
+
+Result<v1::Session> requests::ShowSession::answer(const InspectedShard& shard,
+                                                  const Question& question) {
+    return look_at<Reply>(shard, question);
+}
+
+Result<v1::SubscriptionListReply> requests::ListSubscriptions::answer(const InspectedShard& shard,
+                                                                      const Question& question) {
+    return look_at<Reply>(shard, question);
+}
+
+Result<v1::RetainedListReply> requests::ListRetained::answer(const InspectedShard& shard,
+                                                             const Question& question) {
+    return look_at<Reply>(shard, question);
+}
+
+Result<v1::RetainedGetReply> requests::ShowRetained::answer(const InspectedShard& shard,
+                                                            const Question& question) {
+    return look_at<Reply>(shard, question);
+}
+
+// A group with parts is listed whatever `queued_min` is, with the figures of its home, and only
+// `shard` set in its `part_queues`.
+Result<v1::SharedQueueListReply> requests::ListGroupHomes::answer(const InspectedShard& shard,
+                                                                  const Question& question) {
+    return look_at<Reply>(shard, GroupListRequest{question});
+}
+
+Result<v1::SharedQueueListReply> requests::ListGroupParts::answer(const InspectedShard& shard,
+                                                                  const Question& question) {
+    return look_at<Reply>(shard, GroupListRequest{question, true});
+}
+
+Result<v1::QueuePart> requests::BrowseQueue::answer(const InspectedShard& shard,
+                                                    const Question& question) {
+    return shard.read<Reply>([&](const ShardRunner& runner, Reply& out) {
+        return read_shard_queue(runner, question, out);
+    });
+}
+
+Result<v1::QueuePart> requests::BrowseLoopQueue::answer(InspectedNode& node,
+                                                        const Question& question) {
+    return read_memory_queue(node.loops, question, Inspector::kWithin);
+}
+
+Result<v1::TenantSweepPart> requests::SweepTenants::answer(const InspectedShard& shard,
+                                                           const Question& question) {
+    return sweep_shard(shard.cluster, shard.look, question);
+}
+
+Result<v1::RemoveReply> requests::DeleteSession::answer(const InspectedShard& shard,
+                                                        const Question& request) {
+    return remove(shard.look, &ShardLook::end_session, request);
+}
+
+Result<v1::RemoveReply> requests::PurgeSessionQueue::answer(const InspectedShard& shard,
+                                                            const Question& request) {
+    return remove(shard.look, &ShardLook::purge_queue, request);
+}
+
+Result<v1::RemoveReply> requests::DeleteRetained::answer(const InspectedShard& shard,
+                                                         const Question& request) {
+    if (!mqtt::valid_topic_name(request.name())) return no_topic();
+    return remove(shard.look, &ShardLook::remove_retained, request);
+}
+
+Result<v1::RemoveReply> requests::DeleteAwaySession::answer(const InspectedShard& shard,
+                                                            const Question& request) {
     const std::chrono::seconds away(request.away_seconds());
     std::optional<std::string_view> owner;
     if (request.by_owner()) owner = request.owner();
     return removal_reply(
-        look.end_away_session(request.client_id(), away, effect_of(request.dry_run()), owner),
+        shard.look.end_away_session(request.client_id(), away, effect_of(request.dry_run()), owner),
         request.dry_run());
 }
 
-Result<std::string> remove_matching(const ShardLook& look,
-                                    const v1::RemoveMatchingRequest& request) {
+// One step.
+Result<v1::RemoveMatchingReply> requests::DeleteMatching::answer(const InspectedShard& shard,
+                                                                 const Question& request) {
     if (!mqtt::valid_topic_filter(request.filter()))
         return Error{ErrorCode::InvalidArgument, "expected a valid topic filter"};
     const auto step =
-        look.remove_matching(request.filter(), request.after(), effect_of(request.dry_run()));
+        shard.look.remove_matching(request.filter(), request.after(), effect_of(request.dry_run()));
     if (!step.ok()) return step.error();
     v1::RemoveMatchingReply reply;
     reply.set_removed(step->topics.size());
@@ -330,120 +394,40 @@ Result<std::string> remove_matching(const ShardLook& look,
     for (const std::string& topic : step->topics) {
         if (reply.examples_size() < RetainedSweep::kExamplesMax) reply.add_examples(topic);
     }
-    return reply.SerializeAsString();
+    return reply;
 }
 
-Result<std::string> answer_of(const cluster::Cluster& cluster, const ShardLook& look,
-                              const v1::ShardQuestion& question) {
-    switch (question.about_case()) {
-        case v1::ShardQuestion::kSessions:
-            return look_at<v1::SessionListReply>(look, question.sessions());
-        case v1::ShardQuestion::kSession:
-            return look_at<v1::Session>(look, question.session());
-        case v1::ShardQuestion::kEndSession:
-            return remove(look, &ShardLook::end_session, question.end_session());
-        case v1::ShardQuestion::kEndAwaySession:
-            return remove_away(look, question.end_away_session());
-        case v1::ShardQuestion::kSharedQueues:
-            return look_at<v1::SharedQueueListReply>(look,
-                                                     GroupListRequest{question.shared_queues()});
-        case v1::ShardQuestion::kSharedParts:
-            return look_at<v1::SharedQueueListReply>(
-                look, GroupListRequest{question.shared_parts(), true});
-        case v1::ShardQuestion::kBrowse:
-            return look_at<v1::QueuePart>(look, question.browse());
-        case v1::ShardQuestion::kPurgeQueue:
-            return remove(look, &ShardLook::purge_queue, question.purge_queue());
-        case v1::ShardQuestion::kSubscriptions:
-            return look_at<v1::SubscriptionListReply>(look, question.subscriptions());
-        case v1::ShardQuestion::kRetained:
-            return look_at<v1::RetainedListReply>(look, question.retained());
-        case v1::ShardQuestion::kRetainedTopic:
-            return look_at<v1::RetainedGetReply>(look, question.retained_topic());
-        case v1::ShardQuestion::kRemoveRetained:
-            if (!mqtt::valid_topic_name(question.remove_retained().name())) return no_topic();
-            return remove(look, &ShardLook::remove_retained, question.remove_retained());
-        case v1::ShardQuestion::kRemoveMatching:
-            return remove_matching(look, question.remove_matching());
-        case v1::ShardQuestion::kDeadLetters:
-            return answer_of_dead_letters(look, question.dead_letters());
-        case v1::ShardQuestion::kWaiting:
-            return answer_of_waiting(look, question.waiting());
-        case v1::ShardQuestion::kTenantSweep:
-            return sweep_shard(cluster, look, question.tenant_sweep());
-        case v1::ShardQuestion::kPurgeHistory:  // see answer_of_shard()
-        case v1::ShardQuestion::kHistoryExcess:
-        case v1::ShardQuestion::kPlanRequeue:
-        case v1::ShardQuestion::kRequeue:
-        case v1::ShardQuestion::ABOUT_NOT_SET:
-            break;
-    }
-    return unknown_question();
-}
-
-}  // namespace
-
-Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
-                                    const v1::ShardQuestion& question) {
-    if (question.shard() >= cluster.layout().shards) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("shard {} does not exist", question.shard())};
-    }
-    if (question.has_purge_history() || question.has_history_excess() ||
-        question.has_plan_requeue() || question.has_requeue())
-        return answer_of_history(cluster.look(), question);
-    return answer_of(cluster, cluster.look().shard(ShardId(question.shard())), question);
-}
-
-std::string first_pages(const cluster::Cluster& cluster, const v1::ShardQuestion& question) {
-    std::vector<ShardLook> looks;
-    for (uint32_t shard = question.shard(); shard < cluster.layout().shards; ++shard)
-        looks.emplace_back(cluster.look().shard(ShardId(shard))).ask_ahead();
-    const auto until = std::chrono::steady_clock::now() + kConfirmedWithin;
-    v1::FirstPages out;
-    std::size_t bytes = 0;
-    for (uint32_t at = 0; at < looks.size() && bytes < kPageBytes; ++at) {
-        if (std::chrono::steady_clock::now() > until + kConfirmedWithin) break;
-        if (!looks[at].confirmed_by(until)) continue;
-        auto answer = answer_of(cluster, looks[at], question);
-        if (!answer.ok()) continue;
-        bytes += answer->size();
-        v1::FirstPages::Page& page = *out.add_pages();
-        page.set_shard(question.shard() + at);
-        page.set_answer(std::move(*answer));
-    }
-    return out.SerializeAsString();
-}
-
+// Those of sessions that end with their connection.
 // The number of a place has the loop in its upper half, the slot in its lower.
-Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops, NodeId self,
-                                           const v1::ListRequest& request,
-                                           std::chrono::milliseconds within) {
+Result<v1::SubscriptionListReply> requests::ListLoopSubscriptions::answer(InspectedNode& node,
+                                                                          const Question& request) {
+    const std::vector<FrontEnd*>& loops = node.loops;
     const auto place = place_of(request.after());
     if (!place.ok()) return place.error();
     const uint64_t at = place->number >> 32U;
-    if (at >= loops.size()) return std::string();
+    if (at >= loops.size()) return Reply();
     FrontEnd& loop = *loops[at];
     const bool last = at + 1 == loops.size();
-    const auto answer = on_loop(loop, within, [&loop, at, last, self, request, from = *place] {
-        v1::SubscriptionListReply out;
-        SubscriptionPage page{request, from, out};
-        v1::ClientFilter only;
-        only.set_client_id(request.client_id());
-        only.set_user(request.user());
-        const auto add = [&](uint32_t slot, v1::Client& client) {
-            client.set_node(self.value());
-            return page.add(at << 32U | slot, std::move(client));
-        };
-        const uint32_t slot =
-            ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
-        if (out.next().empty() && (slot != 0 || !last)) {
-            out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
-        }
-        return out.SerializeAsString();
-    });
+    auto answer = on_loop(
+        loop, Inspector::kWithin, [&loop, at, last, self = node.id, request, from = *place] {
+            v1::SubscriptionListReply out;
+            SubscriptionPage page{request, from, out};
+            v1::ClientFilter only;
+            only.set_client_id(request.client_id());
+            only.set_user(request.user());
+            const auto add = [&](uint32_t slot, v1::Client& client) {
+                client.set_node(self.value());
+                return page.add(at << 32U | slot, std::move(client));
+            };
+            const uint32_t slot =
+                ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
+            if (out.next().empty() && (slot != 0 || !last)) {
+                out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
+            }
+            return out;
+        });
     if (!answer) return loop_is_busy();
-    return *answer;
+    return std::move(*answer);
 }
 
 }  // namespace quorate::broker

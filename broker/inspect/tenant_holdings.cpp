@@ -92,7 +92,7 @@ class ShardSweep {
                client_ids_.size() + topics_.size() < kSweepPageEntries;
     }
 
-    Result<std::string> finish(const cluster::ShardLook& look) {
+    Result<v1::TenantSweepPart> finish(const cluster::ShardLook& look) {
         if (const Status removed = look.remove_all(client_ids_, topics_); !removed.ok())
             return removed.error();
         if (const Status removed = messages_.remove(look); !removed.ok()) return removed.error();
@@ -101,7 +101,7 @@ class ShardSweep {
             if (!ended.ok() && ended.error().code != ErrorCode::NotFound) return ended.error();
         }
         if (!messages_.done()) *found_.part().mutable_next() = place_;
-        return found_.part().SerializeAsString();
+        return found_.part();
     }
 
   private:
@@ -186,8 +186,8 @@ LoopFindings sweep_slots(FrontEnd& loop, const TenantTable& tenants, uint32_t fr
 
 // The listeners and the lines of password files that put clients into these tenants. They come as
 // leftovers, of which `other_queues` is the number.
-Result<std::string> sweep_options(FrontEnd& loop, const TenantTable& tenants,
-                                  std::chrono::milliseconds within) {
+Result<v1::TenantSweepPart> sweep_options(FrontEnd& loop, const TenantTable& tenants,
+                                          std::chrono::milliseconds within) {
     constexpr int kNamedMax = 3;  // for each tenant
     const auto read = on_loop(loop, within, [&loop] {
         const FrontEndOptions& options = loop.context().options;
@@ -207,7 +207,7 @@ Result<std::string> sweep_options(FrontEnd& loop, const TenantTable& tenants,
     };
     for (std::size_t at = 0; at < std::min(tenant_at.size(), urls.size()); ++at)
         note(tenant_at[at], "listener", urls[at]);
-    if (chain == nullptr) return part.SerializeAsString();
+    if (chain == nullptr) return part;
     std::set<const PasswordFile*> seen{nullptr};
     for (std::size_t at = 0; at < urls.size(); ++at) {
         const PasswordFile* const file = chain->password_file(at);
@@ -217,13 +217,14 @@ Result<std::string> sweep_options(FrontEnd& loop, const TenantTable& tenants,
                 note(tenant, "password file user", user.name);
         }
     }
-    return part.SerializeAsString();
+    return part;
 }
 
 }  // namespace
 
-Result<std::string> sweep_shard(const cluster::Cluster& cluster, const cluster::ShardLook& look,
-                                const v1::TenantSweepQuestion& question) {
+Result<v1::TenantSweepPart> sweep_shard(const cluster::Cluster& cluster,
+                                        const cluster::ShardLook& look,
+                                        const v1::TenantSweepQuestion& question) {
     const auto tenants = swept_tenants(question);
     if (tenants == nullptr) return no_swept_tenants();
     ShardSweep sweep(*tenants, question);
@@ -237,9 +238,9 @@ Result<std::string> sweep_shard(const cluster::Cluster& cluster, const cluster::
     return sweep.finish(look);
 }
 
-Result<std::string> sweep_loops(const std::vector<FrontEnd*>& loops,
-                                const v1::TenantSweepQuestion& question,
-                                std::chrono::milliseconds within) {
+Result<v1::TenantSweepPart> sweep_loops(const std::vector<FrontEnd*>& loops,
+                                        const v1::TenantSweepQuestion& question,
+                                        std::chrono::milliseconds within) {
     const auto tenants = swept_tenants(question);
     if (tenants == nullptr) return no_swept_tenants();
     if (question.leaving() && !loops.empty())
@@ -257,7 +258,7 @@ Result<std::string> sweep_loops(const std::vector<FrontEnd*>& loops,
             slot = turn->next_slot;
         } while (slot != 0);
     }
-    return all.SerializeAsString();
+    return all;
 }
 
 }  // namespace quorate::broker

@@ -13,19 +13,20 @@
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::v1 {
+class TenantSweepPart;
 class TenantSweepQuestion;
-}
+}  // namespace quorate::v1
 
 namespace quorate::broker {
 
 // Both answer a TenantSweepPart.
-[[nodiscard]] Result<std::string> sweep_shard(const cluster::Cluster& cluster,
-                                              const cluster::ShardLook& look,
-                                              const v1::TenantSweepQuestion& question);
+[[nodiscard]] Result<v1::TenantSweepPart> sweep_shard(const cluster::Cluster& cluster,
+                                                      const cluster::ShardLook& look,
+                                                      const v1::TenantSweepQuestion& question);
 // The subscriptions of clean sessions.
 // For tenants that are leaving, it finds the listeners and password files that name them instead.
-[[nodiscard]] Result<std::string> sweep_loops(const std::vector<FrontEnd*>& loops,
-                                              const v1::TenantSweepQuestion& question,
-                                              std::chrono::milliseconds within);
+[[nodiscard]] Result<v1::TenantSweepPart> sweep_loops(const std::vector<FrontEnd*>& loops,
+                                                      const v1::TenantSweepQuestion& question,
+                                                      std::chrono::milliseconds within);
 
 }  // namespace quorate::broker

@@ -45,7 +45,7 @@ void add_busiest_publishers(FrontEnd& loop, v1::TopPart& out) {
     }
 }
 
-bool is_answered(const std::future<std::string>& answer,
+bool is_answered(const std::future<v1::TopPart>& answer,
                  std::chrono::steady_clock::time_point deadline) {
     return answer.wait_until(deadline) == std::future_status::ready;
 }
@@ -70,12 +70,11 @@ TopReader::TopReader(const std::vector<FrontEnd*>& loops) {
         loops_.push_back({loop});
 }
 
-std::string TopReader::read() {
+v1::TopPart TopReader::read() {
     const std::lock_guard lock(mutex_);
     if (std::chrono::steady_clock::now() < valid_until_) return latest_;
-    v1::OverviewPart part;
-    gather(*part.mutable_top());
-    latest_ = part.SerializeAsString();
+    latest_.Clear();
+    gather(latest_);
     valid_until_ = std::chrono::steady_clock::now() + kReusedFor;
     return latest_;
 }
@@ -85,18 +84,19 @@ void TopReader::gather(v1::TopPart& out) {
     for (Asked& each : loops_) {
         // A late answer that has come since is outdated.
         if (each.answer.valid() && !is_answered(each.answer, began)) continue;
-        std::promise<std::string> done;
+        std::promise<v1::TopPart> done;
         each.answer = done.get_future();
         each.loop->post([loop = each.loop, promised = std::move(done)]() mutable {
             v1::TopPart own;
             read_loop_top(*loop, own);
-            promised.set_value(own.SerializeAsString());
+            promised.set_value(std::move(own));
         });
     }
     bool complete = true;
     for (Asked& each : loops_) {
         const bool answered = is_answered(each.answer, began + kWithin);
-        complete = answered && out.MergeFromString(each.answer.get()) && complete;
+        if (answered) out.MergeFrom(each.answer.get());
+        complete = complete && answered;
     }
     condense_top(out);
     out.set_complete(complete);

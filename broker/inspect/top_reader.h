@@ -7,14 +7,11 @@
 #include <chrono>
 #include <future>
 #include <mutex>
-#include <string>
 #include <vector>
 
-#include "broker/frontend/front_end.h"
+#include <quorate/v1/inspect.pb.h>
 
-namespace quorate::v1 {
-class TopPart;
-}
+#include "broker/frontend/front_end.h"
 
 namespace quorate::broker {
 
@@ -29,20 +26,19 @@ class TopReader {
 
     explicit TopReader(const std::vector<FrontEnd*>& loops);
 
-    // An OverviewPart that has only `top`. Appended to another one, it adds that field.
-    [[nodiscard]] std::string read();
+    [[nodiscard]] v1::TopPart read();
 
   private:
     struct Asked {
         FrontEnd* loop = nullptr;
-        std::future<std::string> answer{};  // a TopPart; valid: it was late
+        std::future<v1::TopPart> answer{};  // valid: it was late
     };
 
     void gather(v1::TopPart& out);
 
     std::mutex mutex_;  // guards what follows
     std::vector<Asked> loops_;
-    std::string latest_;
+    v1::TopPart latest_;
     std::chrono::steady_clock::time_point valid_until_;
 };
 

@@ -1,14 +1,16 @@
-#include "broker/inspect/topic_searcher.h"
-
+// This node's part of Messages.TopicSearch: the first matches in the shards that it leads.
+//
+// Thread: the inspector's; shards are read on their workers, a slice at a time.
+// Errors: InvalidArgument for the search text; the answer lists the shards that could be read.
+// Bounded: as TopicSearchPage; after half a second of scanning, the page ends early.
 #include <chrono>
 #include <map>
 #include <set>
 #include <utility>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include "broker/admin/tree/search.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/message_fields.h"
 #include "cluster/runtime/node_look.h"
 
@@ -114,14 +116,15 @@ class TopicSearcher {
 
 }  // namespace
 
-Result<std::string> search_topics(const cluster::Cluster& cluster,
-                                  const v1::TopicSearchQuestion& question) {
+// `after` and `next` are topics here, not cursors.
+Result<v1::TopicSearchPart> requests::SearchTopics::answer(InspectedNode& node,
+                                                           const Question& question) {
     Result<TopicSearchPattern> pattern = TopicSearchPattern::parse(question.request().text());
     if (!pattern.ok()) return pattern.error();
     TopicSearcher searcher(std::move(*pattern), question.request().limit());
-    searcher.open(cluster, {question.shards().begin(), question.shards().end()});
+    searcher.open(node.cluster, {question.shards().begin(), question.shards().end()});
     searcher.scan(question.request().after());
-    return searcher.describe().SerializeAsString();
+    return searcher.describe();
 }
 
 }  // namespace quorate::broker

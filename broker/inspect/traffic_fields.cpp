@@ -2,8 +2,8 @@
 
 #include <quorate/v1/admin.pb.h>
 
+#include "broker/admin/admin_answers.h"
 #include "broker/admin/overview/top_lists.h"
-#include "broker/admin/services/gathering.h"
 #include "broker/auth/auth_chain.h"
 #include "broker/inspect/own_facts.h"
 #include "broker/net/stages/tls_peer.h"

@@ -1,13 +1,16 @@
-#include "broker/inspect/tree_reader.h"
-
+// This node's part of the topic tree: one level of the retained topics of the shards that it leads,
+// and some of their messages.
+//
+// Thread: the inspector's; shards are read on their workers. Errors: none; the answer lists the
+// shards that a quorum has confirmed and that could be read.
+// Bounded: as LevelPage; 3 MiB of payloads.
 #include <map>
 #include <set>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include "broker/admin/tree/level.h"
 #include "broker/admin/tree/values.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/message_fields.h"
 #include "broker/tracing/topic_tail.h"
 #include "cluster/runtime/node_look.h"
@@ -66,14 +69,16 @@ void read_level(const cluster::ShardRunner& shard, const v1::TopicLevelQuestion&
 
 }  // namespace
 
-std::string topic_level(const cluster::Cluster& cluster, const v1::TopicLevelQuestion& question) {
+// Below spBv1.0/, the levels of the birth certificates are merged in.
+Result<v1::TreePart> requests::ListTopicLevel::answer(InspectedNode& node,
+                                                      const Question& question) {
     LevelPage page(question.limit());
     v1::TreePart out;
     const auto read = [&](const cluster::ShardRunner& shard) {
         read_level(shard, question, page);
         return Status();
     };
-    read_shards(cluster, {question.shards().begin(), question.shards().end()}, read, out);
+    read_shards(node.cluster, {question.shards().begin(), question.shards().end()}, read, out);
     for (const auto& [name, entry] : page.entries()) {
         v1::TreePart::Level& added = *out.add_levels();
         added.set_name(name);
@@ -82,11 +87,11 @@ std::string topic_level(const cluster::Cluster& cluster, const v1::TopicLevelQue
         added.set_certificate_bytes(entry.certificate_bytes);
     }
     out.set_more(page.more());
-    return out.SerializeAsString();
+    return out;
 }
 
-std::string retained_values(const cluster::Cluster& cluster,
-                            const v1::RetainedValuesQuestion& question) {
+Result<v1::TreePart> requests::ReadRetainedValues::answer(InspectedNode& node,
+                                                          const Question& question) {
     std::set<uint32_t> shards;
     for (const auto& topic : question.topics())
         shards.insert(topic.shard());
@@ -121,8 +126,8 @@ std::string retained_values(const cluster::Cluster& cluster,
         }
         return {};
     };
-    read_shards(cluster, shards, read, out);
-    return out.SerializeAsString();
+    read_shards(node.cluster, shards, read, out);
+    return out;
 }
 
 }  // namespace quorate::broker

@@ -4,9 +4,8 @@
 #include <cmath>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/inspect/requests.h"
 #include "broker/inspect/tenant_census.h"
 
 namespace quorate::broker {
@@ -47,7 +46,7 @@ void UsageExchange::supervise() {
     if (!taken) busy_ = false;
 }
 
-std::string UsageExchange::part() const {
+v1::TenantUsagePart UsageExchange::part() const {
     const std::lock_guard lock(mutex_);
     return part_;
 }
@@ -92,7 +91,7 @@ void UsageExchange::run_round(Round round) {
     // Trimming cannot be undone, so it never goes by a quota that has been changed meanwhile.
     if (table_.tenants() == report->tenants) cluster_.set_tenant_totals(std::move(totals), held);
     const std::lock_guard lock(mutex_);
-    if (report->tenants == nullptr) part_.clear();
+    if (report->tenants == nullptr) part_.Clear();
     report_ = std::move(report);
 }
 
@@ -137,19 +136,17 @@ void UsageExchange::offer(const TenantTable& tenants, const std::vector<Share>& 
             entry.add_clients(client);
         clients += here;
     }
-    std::string bytes = part.SerializeAsString();
     const std::lock_guard lock(mutex_);
-    part_ = std::move(bytes);
+    part_ = std::move(part);
 }
 
 void UsageExchange::ask_others(TenantReport& report, std::vector<Others>& others) const {
     std::vector<NodeId> nodes = nodes_.running();
     std::erase(nodes, node_of(cluster_.incarnation()));
-    v1::NodeQuestion question;
-    question.set_tenant_usage(true);
-    for (const NodeAnswer& answer : nodes_.ask(nodes, question)) {
-        v1::TenantUsagePart part;
-        if (!answer.read(part)) report.missing_nodes.push_back(answer.node.value());
+    const auto answers = nodes_.ask<requests::ReportTenantUsage>(nodes, {});
+    for (const auto& [node, why] : answers.missing)
+        report.missing_nodes.push_back(node.value());
+    for (const auto& [node, part] : answers.parts) {
         for (const v1::TenantUsagePart::Entry& entry : part.tenants()) {
             const Tenant* const tenant = report.tenants->find(entry.name());
             if (tenant == nullptr) continue;

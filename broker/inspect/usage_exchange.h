@@ -17,6 +17,8 @@
 #include <string>
 #include <vector>
 
+#include <quorate/v1/inspect.pb.h>
+
 #include "broker/admin/node_asker.h"
 #include "broker/auth/work_pool.h"
 #include "broker/tenants/tenant_report.h"
@@ -33,8 +35,7 @@ class UsageExchange {
     void supervise();
     void stop() { thread_.stop(); }
 
-    // A TenantUsagePart.
-    [[nodiscard]] std::string part() const;
+    [[nodiscard]] v1::TenantUsagePart part() const;
     // Never null.
     [[nodiscard]] std::shared_ptr<const TenantReport> report() const;
 
@@ -60,7 +61,7 @@ class UsageExchange {
     Clock::time_point read_at_;
     std::map<std::string, TenantUsage::Reading, std::less<>> readings_;
     mutable std::mutex mutex_;  // guards the next two
-    std::string part_;
+    v1::TenantUsagePart part_;
     std::shared_ptr<const TenantReport> report_ = std::make_shared<const TenantReport>();
     WorkPool thread_{"tenant-usage", 1, 4};  // last: its tasks use the rest
 };

@@ -1,14 +1,16 @@
-#include "broker/inspect/waiting_reader.h"
-
+// Answers what an administrator asks one shard about declared queues, delayed messages and
+// commands.
+//
+// Thread: the inspector's, which waits for the shard. Errors: as ShardLook. Bounded: one call reads
+// a few thousand messages at most.
 #include <algorithm>
 #include <map>
-
-#include <quorate/v1/queues.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/readable.h"
+#include "broker/inspect/inspected.h"
 #include "broker/inspect/message_fields.h"
 #include "proto/mqtt/topic.h"
 
@@ -135,13 +137,13 @@ Status list_device_commands(const cluster::ShardRunner& shard, const v1::Waiting
 
 }  // namespace
 
-Result<std::string> answer_of_waiting(const cluster::ShardLook& look,
-                                      const v1::WaitingQuestion& question) {
+Result<v1::WaitingPart> requests::HandleWaiting::answer(const InspectedShard& led,
+                                                        const Question& question) {
     v1::WaitingPart out;
     cluster::CancelDelayed cancel;
     const v1::WaitingQuestion::Take& take = question.take();
     bool ends = false;
-    const Status read = look.read([&](const cluster::ShardRunner& shard) -> Status {
+    const Status read = led.look.read([&](const cluster::ShardRunner& shard) -> Status {
         if (question.has_groups()) describe_groups(shard, question.groups(), out);
         if (question.has_commands())
             return list_device_commands(shard, question.commands(), *out.mutable_page());
@@ -157,23 +159,24 @@ Result<std::string> answer_of_waiting(const cluster::ShardLook& look,
     });
     if (!read.ok()) return read.error();
     if (ends) {
-        const auto ended = look.commit(cluster::DeclareQueue{take.group(), std::nullopt});
+        const auto ended = led.look.commit(cluster::DeclareQueue{take.group(), std::nullopt});
         if (!ended.ok()) return ended.error();
     }
     if (out.more()) {
-        const auto taken = look.commit(
+        const auto taken = led.look.commit(
             cluster::TakeFromGroup{take.group(), MessageNumber(take.before()), take.to()});
         // A full outbox makes room by itself, and the caller asks again.
         if (!taken.ok() && taken.error().code != ErrorCode::Unavailable) return taken.error();
     }
     if (question.has_cancel()) {
         Result<uint64_t> cancelled = uint64_t{cancel.keys.size()};
-        if (!cancel.keys.empty() && !question.cancel().dry_run()) cancelled = look.commit(cancel);
+        if (!cancel.keys.empty() && !question.cancel().dry_run())
+            cancelled = led.look.commit(cancel);
         if (!cancelled.ok()) return cancelled.error();
         out.mutable_page()->clear_messages();
         out.mutable_page()->set_cancelled(*cancelled);
     }
-    return out.SerializeAsString();
+    return out;
 }
 
 }  // namespace quorate::broker

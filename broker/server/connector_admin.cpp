@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <array>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include "broker/admin/connector_views.h"
 #include "broker/admin/node_asker.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/placement.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/inspect/own_facts.h"
+#include "broker/inspect/requests.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
@@ -330,12 +329,9 @@ connector::StartBarrier::Probe make_subscription_probe(cluster::Cluster& cluster
         const NodeAsker nodes({[&] { return cluster.running(); },
                                std::bind_front(&cluster::Cluster::ask_broker, &cluster)},
                               std::chrono::seconds(2));
-        v1::NodeQuestion question;
-        question.mutable_connector_status();
         v1::ConnectorStatusPart status;
-        bool complete = true;
-        for (const NodeAnswer& answer : nodes.ask_all(question))
-            complete = answer.bytes.ok() && status.MergeFromString(*answer.bytes) && complete;
+        nodes.ask_all<requests::ReportConnectors>({}).merge_into(status);
+        const bool complete = status.missing().empty();
         std::erase_if(consumers,
                       [&](const auto& each) { return wait_is_over(each, status, complete); });
     };

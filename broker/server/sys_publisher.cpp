@@ -7,9 +7,9 @@
 #include <mutex>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
 #include <unistd.h>
 
+#include "broker/inspect/requests.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/unstored.h"
 
@@ -20,7 +20,7 @@ struct SysPublisher::Round {
     bool periodic = false;
     std::mutex mutex;  // guards what follows
     std::size_t awaited = 0;
-    std::map<NodeId, std::string> answers;
+    std::map<NodeId, v1::MetricListReply> answers;
 
     [[nodiscard]] bool complete() {
         const std::lock_guard lock(mutex);
@@ -55,15 +55,13 @@ void SysPublisher::begin_round(bool periodic) {
     round_ = std::make_shared<Round>();
     round_->periodic = periodic;
     round_->awaited = nodes.size();
-    v1::NodeQuestion question;
-    question.mutable_upkeep()->mutable_metrics();
     for (const NodeId node : nodes) {
-        cluster_.ask_broker(node, question.SerializeAsString(),
-                            [round = round_, node](Result<std::string> answer) {
-                                const std::lock_guard lock(round->mutex);
-                                if (answer.ok()) round->answers[node] = std::move(answer).value();
-                                if (--round->awaited == 0) ::kill(::getpid(), SIGUSR1);
-                            });
+        cluster::send_request<requests::ListMetrics>(
+            cluster_, node, {}, [round = round_, node](Result<v1::MetricListReply> answer) {
+                const std::lock_guard lock(round->mutex);
+                if (answer.ok()) round->answers[node] = std::move(answer).value();
+                if (--round->awaited == 0) ::kill(::getpid(), SIGUSR1);
+            });
     }
 }
 
@@ -72,9 +70,7 @@ void SysPublisher::finish_round(const Round& round) {
     std::map<NodeId, const NodeSamples*> answers;
     nodes.reserve(round.answers.size());  // `answers` points into it
     NodeId publisher;
-    for (const auto& [node, bytes] : round.answers) {
-        v1::MetricListReply reply;
-        if (!reply.ParseFromString(bytes)) continue;
+    for (const auto& [node, reply] : round.answers) {
         NodeSamples& samples = nodes.emplace_back();
         answers.emplace(node, &samples);
         for (const v1::Sample& sample : reply.samples())

@@ -5,30 +5,33 @@
 #include <memory>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.pb.h>
 
 #include <fmt/format.h>
+
+#include "cluster/runtime/node_request.h"
 
 namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::seconds kSurveyWithin{3};
 
-using AwaitedReply = std::future<Result<std::string>>;
+template <typename Request>
+using AwaitedReply = std::future<Result<typename Request::Reply>>;
 
-AwaitedReply ask_survey(Membership& nodes, NodeId node, const v1::NodeQuestion& question) {
+template <typename Request>
+AwaitedReply<Request> ask_survey(Membership& nodes, NodeId node) {
     // style-exempt(shared_ptr): the answer may come when nobody waits any more.
-    const auto answered = std::make_shared<std::promise<Result<std::string>>>();
-    AwaitedReply answer = answered->get_future();
-    nodes.ask_broker(node, question.SerializeAsString(), [answered](Result<std::string> reply) {
-        answered->set_value(std::move(reply));
-    });
+    const auto answered = std::make_shared<std::promise<Result<typename Request::Reply>>>();
+    AwaitedReply<Request> answer = answered->get_future();
+    send_request<Request>(nodes, node, {},
+                          [answered](auto reply) { answered->set_value(std::move(reply)); });
     return answer;
 }
 
-Result<std::string> await_survey(AwaitedReply& answer,
-                                 std::chrono::steady_clock::time_point deadline) {
+template <typename Reply>
+Result<Reply> await_survey(std::future<Result<Reply>>& answer,
+                           std::chrono::steady_clock::time_point deadline) {
     if (answer.wait_until(deadline) == std::future_status::ready) return answer.get();
     return Error{ErrorCode::Unavailable, "the request timed out"};
 }
@@ -75,14 +78,12 @@ void list_replicas(const std::vector<ReplicaLook>& replicas, const std::set<Grou
 }
 
 ClusterSurvey survey_cluster(Membership& nodes, const OwnSurvey& own) {
-    v1::NodeQuestion replicas;
-    replicas.mutable_own()->set_replicas(true);
-    v1::NodeQuestion impairment;
-    impairment.mutable_own()->set_impairment(true);
-    std::map<NodeId, std::pair<AwaitedReply, AwaitedReply>> asked;
+    std::map<NodeId, std::pair<AwaitedReply<ReplicasRequest>, AwaitedReply<ImpairmentRequest>>>
+        asked;
     for (const NodeId node : nodes.running()) {
         if (node == own.node) continue;
-        asked[node] = {ask_survey(nodes, node, replicas), ask_survey(nodes, node, impairment)};
+        asked[node] = {ask_survey<ReplicasRequest>(nodes, node),
+                       ask_survey<ImpairmentRequest>(nodes, node)};
     }
 
     ClusterSurvey survey;
@@ -92,8 +93,8 @@ ClusterSurvey survey_cluster(Membership& nodes, const OwnSurvey& own) {
     if (!own.impairment.empty()) survey.impaired[own.node] = own.impairment;
     const auto deadline = std::chrono::steady_clock::now() + kSurveyWithin;
     for (auto& [node, answers] : asked) {
-        const Result<std::string> listed = await_survey(answers.first, deadline);
-        if (listed.ok() && list.ParseFromString(*listed)) add_replicas(list, node, survey);
+        const auto listed = await_survey(answers.first, deadline);
+        if (listed.ok()) add_replicas(*listed, node, survey);
         const Result<std::string> why = await_survey(answers.second, deadline);
         if (why.ok() && !why->empty()) survey.impaired[node] = *why;
         if (!why.ok()) survey.impaired[node] = why.error().message;

@@ -6,14 +6,11 @@
 #include <thread>
 #include <utility>
 
-#include <quorate/v1/inspect.pb.h>
-
-#include <fmt/format.h>
-
+#include "broker/admin/admin_answers.h"
 #include "broker/admin/client_views.h"
-#include "broker/admin/clients/node_survey.h"
 #include "broker/admin/clients/ranked_page.h"
-#include "broker/admin/services/gathering.h"
+#include "broker/admin/shard_walk.h"
+#include "broker/inspect/requests.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -28,7 +25,11 @@ class ClientSearchRun {
   public:
     ClientSearchRun(const NodeDoor& door, const cluster::ClusterSummary& summary,
                     const ClientSelection& selection, v1::ClientSearchReply& reply)
-        : summary_(summary), nodes_(door, summary), page_(selection), reply_(reply) {}
+        : summary_(summary),
+          asker_(door),
+          nodes_(chosen(summary, "")),
+          page_(selection),
+          reply_(reply) {}
 
     void run(const v1::ClientSearchRequest& request) {
         const ClientSelection& selection = page_.selection();
@@ -52,29 +53,27 @@ class ClientSearchRun {
 
   private:
     void ask_positions(const v1::ClientSearchRequest& request, bool connections) {
-        v1::NodeQuestion question;
-        v1::ClientSearchQuestion& asked = *question.mutable_client_search();
+        v1::ClientSearchQuestion asked;
         *asked.mutable_request() = request;
         asked.mutable_shards()->Add(unanswered_.begin(), unanswered_.end());
         asked.set_connections(connections);
-        v1::ClientSearchPart part;
-        nodes_.ask(question, part, [&](NodeId node) {
+        for (auto& [node, part] : asker_.ask_further<requests::SearchClients>(nodes_, asked)) {
             for (const uint32_t shard : part.shards())
                 unanswered_.erase(shard);
             for (const v1::ClientSearchPart::Unranked& each : part.unranked())
                 unranked_.emplace(each.client_id(), each.dropped());
             if (!part.incomplete().empty())
-                add_missing(fmt::format("node-{}", node.value()), part.incomplete());
+                ListPart{.node = node}.name_missing(part.incomplete(), *reply_.mutable_missing());
             part.clear_unranked();
-            parts_.push_back(part);
-        });
+            parts_.push_back(std::move(part));
+        }
     }
 
     // The node is named in their place.
     void forget_shards_of_missing_nodes() {
         std::erase_if(unanswered_, [this](uint32_t shard) {
             const cluster::GroupSummary* group = group_of_shard(summary_, ShardId(shard));
-            return group != nullptr && nodes_.missing().contains(group->leader);
+            return group != nullptr && nodes_.missing.contains(group->leader);
         });
     }
 
@@ -93,19 +92,18 @@ class ClientSearchRun {
         for (auto next = unranked_.begin(); next != unranked_.end();) {
             if (std::chrono::steady_clock::now() >= deadline)
                 return add_missing("sessions", "too many to sort in time; narrow the search");
-            v1::NodeQuestion question;
-            v1::SessionQuestion& asked = *question.mutable_sessions();
+            v1::SessionQuestion asked;
             for (std::size_t bytes = 0; next != unranked_.end() && bytes < RankedPage::kBytesMax &&
                                         asked.client_ids_size() < kSessionsPerQuestion;
                  ++next) {
                 asked.add_client_ids(next->first);
                 bytes += next->first.size();
             }
-            v1::ClientPage found;
-            nodes_.ask(question, found, [&](NodeId) {
+            for (const auto& [node, found] :
+                 asker_.ask_further<requests::FindSessions>(nodes_, asked)) {
                 for (const v1::Client& session : found.clients())
                     page_.add({number_key(count_of(session)), session.client_id()});
-            });
+            }
         }
     }
 
@@ -120,18 +118,18 @@ class ClientSearchRun {
     // A client that has gone since it was ranked is left out.
     void add_clients() {
         if (page_.positions().empty()) return;
-        v1::NodeQuestion question;
+        v1::ClientSearchQuestion question;
         for (const ClientPosition& each : page_.positions())
-            question.mutable_client_search()->add_client_ids(each.client_id);
+            question.add_client_ids(each.client_id);
         std::map<std::string, v1::Client> connections;
         std::map<std::string, v1::Client> sessions;
-        v1::ClientSearchPart part;
-        nodes_.ask(question, part, [&](NodeId node) {
+        for (const auto& [node, part] :
+             asker_.ask_further<requests::SearchClients>(nodes_, question)) {
             for (const v1::Client& each : part.connections())
                 (connections[each.client_id()] = each).set_node(node.value());
             for (const v1::Client& each : part.sessions())
                 sessions[each.client_id()] = each;
-        });
+        }
         for (const ClientPosition& each : page_.positions()) {
             const auto connection = connections.extract(each.client_id);
             const auto session = sessions.extract(each.client_id);
@@ -147,7 +145,7 @@ class ClientSearchRun {
                        page_.selection().offline()) {
                 v1::Client& client = *reply_.add_clients() = session.mapped();
                 // Only its node can say that the connection is gone.
-                if (!nodes_.missing().contains(NodeId(client.node()))) client.set_node(0);
+                if (!nodes_.missing.contains(NodeId(client.node()))) client.set_node(0);
                 show_key(each.key, client);
             }
         }
@@ -173,14 +171,10 @@ class ClientSearchRun {
     }
 
     void name_missing() {
-        for (const auto& [node, why] : nodes_.missing())
-            add_missing(fmt::format("node-{}", node.value()), why);
+        nodes_.name_missing(*reply_.mutable_missing());
         forget_shards_of_missing_nodes();
-        for (const uint32_t shard : unanswered_) {
-            add_missing(fmt::format("shard-{}", shard),
-                        "the shard has no confirmed leader; it may have lost its quorum (see "
-                        "docs/disaster-recovery.md)");
-        }
+        for (const uint32_t shard : unanswered_)
+            ListPart{ShardId(shard)}.name_missing(kNoConfirmedLeader, *reply_.mutable_missing());
     }
 
     void add_missing(const std::string& part, const std::string& why) {
@@ -190,7 +184,8 @@ class ClientSearchRun {
     }
 
     const cluster::ClusterSummary& summary_;
-    NodeSurvey nodes_;
+    const NodeAsker asker_;
+    Respondents nodes_;
     RankedPage page_;
     v1::ClientSearchReply& reply_;
     std::vector<v1::ClientSearchPart> parts_;

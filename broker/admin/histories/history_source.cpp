@@ -2,7 +2,6 @@
 
 #include <grpcpp/support/status.h>
 #include <quorate/v1/histories.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
@@ -31,12 +30,6 @@ grpc::Status read_history_time(const std::string& text, uint64_t now_ms, uint64_
 }
 
 }  // namespace
-
-v1::NodeQuestion session_question(const AdminTarget& target, const std::string& client_id) {
-    v1::NodeQuestion question;
-    question.mutable_shard()->set_shard(shard_of(client_id, target.layout.shards).value());
-    return question;
-}
 
 grpc::Status HistorySource::open(const std::string& name) {
     const auto summary = target_.membership.local_summary();

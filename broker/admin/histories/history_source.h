@@ -14,14 +14,9 @@
 
 namespace quorate::v1 {
 class HistoryRange;
-class NodeQuestion;
-}  // namespace quorate::v1
+}
 
 namespace quorate::broker {
-
-// For the leader of the client's shard.
-[[nodiscard]] v1::NodeQuestion session_question(const AdminTarget& target,
-                                                const std::string& client_id);
 
 class HistorySource {
   public:
@@ -33,6 +28,7 @@ class HistorySource {
     [[nodiscard]] grpc::Status read(const cluster::HistoryQuery& query, cluster::HistoryPage& page);
     [[nodiscard]] std::string position(SessionId session, uint64_t number) const;
     [[nodiscard]] const std::string& client_id() const { return client_id_; }
+    [[nodiscard]] ShardId shard() const { return shard_; }
 
   private:
     // Also sets the query's session.

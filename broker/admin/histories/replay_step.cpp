@@ -6,7 +6,6 @@
 
 #include <grpcpp/server_context.h>
 #include <quorate/v1/histories.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
@@ -16,6 +15,7 @@
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/history/history_position.h"
+#include "broker/inspect/requests.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/origin.h"
@@ -202,16 +202,19 @@ class ReplayStep {
         return shares;
     }
 
+    [[nodiscard]] ShardId shard_of_queue(const Queue& queue) const {
+        return shard_of(queue.client_id, call_.target.layout.shards);
+    }
+
     [[nodiscard]] grpc::Status ask_plan(Queue& queue, v1::RequeuePlanQuestion about,
                                         v1::RequeuePlan& plan) {
         const int count = about.messages_size();
         about.set_client_id(queue.client_id);
-        v1::NodeQuestion question = session_question(call_.target, queue.client_id);
-        *question.mutable_shard()->mutable_plan_requeue() = std::move(about);
-        const Result<std::string> answer = leaders_.ask(question, true);
+        auto answer = leaders_.ask<requests::PlanRequeue>(shard_of_queue(queue), about);
         if (!answer.ok()) return status_of(answer.error());
-        if (!plan.ParseFromString(*answer) || (plan.durable() && plan.matches_size() != count))
-            return {UNAVAILABLE, "a node sent an invalid response"};
+        plan = std::move(*answer);
+        if (plan.durable() && plan.matches_size() != count)
+            return status_of(cluster::invalid_reply());
         queue.session = plan.session();
         if (plan.durable()) return grpc::Status::OK;
         return {NOT_FOUND, fmt::format("{:.256} has no durable session, and only such a session "
@@ -255,46 +258,44 @@ class ReplayStep {
                             source_.position(query_.session, item.number), item.flat.size())};
     }
 
-    [[nodiscard]] v1::NodeQuestion requeue_question(const Queue& queue,
-                                                    std::span<const ReplayItem> batch,
-                                                    const std::vector<std::size_t>& places) const {
-        v1::NodeQuestion question = session_question(call_.target, queue.client_id);
-        v1::RequeueQuestion& about = *question.mutable_shard()->mutable_requeue();
+    [[nodiscard]] v1::RequeueQuestion requeue_question(
+        const Queue& queue, std::span<const ReplayItem> batch,
+        const std::vector<std::size_t>& places) const {
+        v1::RequeueQuestion about;
         about.set_session(queue.session);
         if (batch.front().flat.size() <= kRequeueInlineBytes) {
             for (const std::size_t at : places)
                 about.add_messages(batch[at].flat);
-            return question;
+            return about;
         }
         v1::RequeueQuestion::Recorded& recorded = *about.mutable_recorded();
         recorded.set_client_id(source_.client_id());
         recorded.set_session(query_.session.value());
         recorded.set_number(batch.front().number);
         recorded.set_dead_letter(request_.dead_letters());
-        return question;
+        return about;
     }
 
     // Empties the batch if the first queue has lost its room since the plan.
     [[nodiscard]] grpc::Status commit(std::span<ReplayItem>& batch) {
         bool begun = false;
         for (const auto& [partition, places] : shares_of(batch)) {
-            const v1::NodeQuestion question = requeue_question(queues_[partition], batch, places);
+            const v1::RequeueQuestion question =
+                requeue_question(queues_[partition], batch, places);
             for (;;) {
-                const Result<std::string> answer = leaders_.ask(question, false);
+                const auto answer = leaders_.ask<requests::RequeueRecorded>(
+                    shard_of_queue(queues_[partition]), question, Repeat::OnlyIfNotDone);
                 if (!answer.ok()) {
                     const bool known = !begun && answer.error().code != ErrorCode::Unavailable;
                     return known ? status_of(answer.error()) : in_doubt(answer.error().message);
                 }
-                v1::RequeuePart part;
-                if (!part.ParseFromString(*answer))
-                    return in_doubt("a node sent an invalid response");
-                if (part.refused().empty()) break;
+                if (answer->refused().empty()) break;
                 if (!begun) {
                     batch = {};
                     return grpc::Status::OK;
                 }
                 // Other partitions have their share, which a later step would repeat.
-                if (!wait_.pause()) return in_doubt(part.refused());
+                if (!wait_.pause()) return in_doubt(answer->refused());
             }
             begun = true;
         }

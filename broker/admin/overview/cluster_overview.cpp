@@ -193,12 +193,12 @@ class ClusterJudge {
 
     void judge_node(const NodeSummary& node) {
         v1::NodeOverview& shown = *out_.add_nodes();
-        const auto answer = std::ranges::find(input_.answers, node.node, &NodeAnswer::node);
-        const bool asked = answer != input_.answers.end();
+        const auto answer = input_.answers.parts.find(node.node);
         v1::OverviewPart part;
         if (node.running == Incarnation()) {
             judge_absent(node);
-        } else if (asked && answer->read(part)) {
+        } else if (answer != input_.answers.parts.end()) {
+            part = answer->second;
             shown = part.node();
             shown.set_answered(true);
             add_figures_of(part);
@@ -215,9 +215,7 @@ class ClusterJudge {
             }
             reported_.insert(reported_.end(), part.problems().begin(), part.problems().end());
         } else {
-            judge_silent(node, asked ? *answer
-                                     : NodeAnswer{node.node, Error{ErrorCode::Unavailable,
-                                                                   "it has only just started"}});
+            judge_silent(node);
         }
         add_top_of(node, *part.mutable_top());
         fill(node, summary_.stale, *shown.mutable_node());
@@ -262,9 +260,12 @@ class ClusterJudge {
         }
     }
 
-    void judge_silent(const NodeSummary& node, const NodeAnswer& answer) {
+    void judge_silent(const NodeSummary& node) {
+        const auto failed = input_.answers.missing.find(node.node);
         v1::MissingNode& missing = *out_.add_missing();
-        fill(answer, missing);
+        missing.set_node(node.node.value());
+        missing.set_why(failed != input_.answers.missing.end() ? failed->second.message
+                                                               : "it has only just started");
         if (add_link_certificate_problem(missing.why(), out_)) return;
         add(ProblemKind::NodeUnresponsive,
             fmt::format("{} did not answer: {}.", node.name, missing.why()), &node);
@@ -446,10 +447,6 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
 
 void make_overview(const OverviewInput& input, v1::OverviewReply& out) {
     ClusterJudge(input, out).run();
-}
-
-std::string why_absent(const cluster::NodeSummary& node) {
-    return node.name + (node.unreachable ? " is unreachable" : " is not running");
 }
 
 }  // namespace quorate::broker

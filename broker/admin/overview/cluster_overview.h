@@ -6,16 +6,11 @@
 
 #include <cstdint>
 #include <set>
-#include <string>
 #include <utility>
-#include <vector>
+
+#include <quorate/v1/inspect.pb.h>
 
 #include "broker/admin/node_asker.h"
-
-namespace quorate::v1 {
-class ConnectorShowReply;
-class OverviewReply;
-}  // namespace quorate::v1
 
 namespace quorate::broker {
 
@@ -24,7 +19,7 @@ inline constexpr int kOverviewProblemsMax = 50;
 struct OverviewInput {
     cluster::ClusterSummary summary;
     bool standalone = false;
-    std::vector<NodeAnswer> answers;  // each an OverviewPart
+    Answers<v1::OverviewPart> answers;
     std::set<std::pair<GroupId, NodeId>> stopped_replicas;
     std::set<NodeId> without_details{};  // did not report its connectors or stopped replicas
 };
@@ -33,8 +28,5 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
 
 // Problems that `out` already has are ranked with the others.
 void make_overview(const OverviewInput& input, v1::OverviewReply& out);
-
-// Why a member that does not run, or is out of contact, has no answer.
-[[nodiscard]] std::string why_absent(const cluster::NodeSummary& node);
 
 }  // namespace quorate::broker

@@ -6,33 +6,30 @@
 
 #include <chrono>
 #include <map>
-#include <string>
-#include <vector>
 
 #include "broker/admin/node_asker.h"
 
 namespace quorate::broker {
 
+template <typename Reply>
 class RecentAnswers {
   public:
     using Time = std::chrono::steady_clock::time_point;
     static constexpr std::chrono::seconds kValidFor{15};
 
-    [[nodiscard]] std::vector<NodeAnswer> complete(std::vector<NodeAnswer> answers, Time now) {
+    [[nodiscard]] Answers<Reply> complete(Answers<Reply> answers, Time now) {
         std::erase_if(kept_, [now](const auto& each) { return each.second.at + kValidFor <= now; });
-        for (NodeAnswer& answer : answers) {
-            if (answer.bytes.ok()) {
-                kept_[answer.node] = {*answer.bytes, now};
-            } else if (const auto found = kept_.find(answer.node); found != kept_.end()) {
-                answer.bytes = found->second.bytes;
-            }
+        for (const auto& [node, part] : answers.parts)
+            kept_[node] = {part, now};
+        for (const auto& [node, kept] : kept_) {
+            if (answers.missing.erase(node) > 0) answers.parts[node] = kept.part;
         }
         return answers;
     }
 
   private:
     struct Kept {
-        std::string bytes;
+        Reply part;
         Time at;
     };
 

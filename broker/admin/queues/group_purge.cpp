@@ -1,11 +1,11 @@
 #include "broker/admin/queues/group_purge.h"
 
 #include <grpcpp/support/status.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
+#include "broker/inspect/requests.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -29,17 +29,14 @@ grpc::Status purge_group(const AdminTarget& target, const grpc::ServerContext& c
     if (request.dry_run()) return grpc::Status::OK;
     const ChangeWait wait(context);
     for (const auto& [shard, next] : survey.backlog_ends(named.group())) {
-        v1::NodeQuestion question;
-        question.mutable_shard()->set_shard(shard.value());
-        v1::WaitingQuestion::Take& step =
-            *question.mutable_shard()->mutable_waiting()->mutable_take();
+        v1::WaitingQuestion question;
+        v1::WaitingQuestion::Take& step = *question.mutable_take();
         step.set_group(named.group());
         step.set_before(next);
-        for (v1::WaitingPart part;;) {
-            if (const Status read = read_answer(Leaders(target).ask(question, true), part);
-                !read.ok())
-                return status_of(read.error());
-            if (!part.more()) break;
+        for (;;) {
+            const auto part = Leaders(target).ask<requests::HandleWaiting>(shard, question);
+            if (!part.ok()) return status_of(part.error());
+            if (!part->more()) break;
             if (wait.over())
                 return {grpc::StatusCode::DEADLINE_EXCEEDED,
                         "only some messages were purged; repeat the command"};

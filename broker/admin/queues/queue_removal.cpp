@@ -4,13 +4,13 @@
 #include <vector>
 
 #include <grpcpp/support/status.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -20,13 +20,12 @@ constexpr std::chrono::seconds kQueueDrainsWithin{2};
 
 // A failure shows in the next survey, which leads to another try.
 void ask_to_take(const AdminTarget& target, ShardId shard, const std::string& group, bool ends) {
-    v1::NodeQuestion question;
-    question.mutable_shard()->set_shard(shard.value());
-    v1::WaitingQuestion::Take& take = *question.mutable_shard()->mutable_waiting()->mutable_take();
+    v1::WaitingQuestion question;
+    v1::WaitingQuestion::Take& take = *question.mutable_take();
     take.set_group(group);
     take.set_before(ends ? 0 : UINT64_MAX);
     take.set_ends(ends);
-    (void)Leaders(target).ask(question, true);
+    (void)Leaders(target).ask<requests::HandleWaiting>(shard, question);
 }
 
 // Parts come first: once the home has ended the queue, they keep what they have for its members.

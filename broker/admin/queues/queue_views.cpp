@@ -9,6 +9,7 @@
 
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/inspect/requests.h"
 #include "broker/tenants/tenant_table.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_reach.h"
@@ -184,9 +185,8 @@ std::string audited_queue(const std::optional<cluster::QueueRecord>& record) {
 QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::QueueRecord> queues,
                          Shards shards)
     : target_(target) {
-    v1::NodeQuestion question;
-    v1::WaitingQuestion::Groups& asked =
-        *question.mutable_first_pages()->mutable_waiting()->mutable_groups();
+    v1::WaitingQuestion question;
+    v1::WaitingQuestion::Groups& asked = *question.mutable_groups();
     std::set<ShardId> wanted;
     for (const cluster::QueueRecord& each : queues) {
         std::vector<std::string> names = aliased_groups(each);
@@ -199,24 +199,19 @@ QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::Que
     for (uint32_t shard = 0; shards == Shards::All && shard < target.layout.shards; ++shard)
         wanted.insert(ShardId(shard));
     Leaders leaders(target);
-    std::map<ShardId, std::string> first;
-    if (shards == Shards::All) first = leaders.first_pages(question);
-    const v1::WaitingQuestion about = question.first_pages().waiting();
-    *question.mutable_shard()->mutable_waiting() = about;
+    if (shards == Shards::All) leaders.prefetch<requests::HandleWaiting>(ShardId(0), question);
     for (const ShardId shard : wanted) {
-        question.mutable_shard()->set_shard(shard.value());
-        v1::WaitingPart part;
-        const Status read =
-            read_answer(first.contains(shard) ? first[shard] : leaders.ask(question, true), part);
-        for (const v1::WaitingPart::Group& each : part.groups()) {
+        const auto part = leaders.first_page<requests::HandleWaiting>(
+            shard, question, [](const auto&) { return true; });
+        if (!part.ok()) {
+            ListPart{shard}.name_missing(part.error().message, missing_);
+            continue;
+        }
+        for (const v1::WaitingPart::Group& each : part->groups()) {
             add(each);
             if (each.part() && each.queued() > 0) filled_parts_[each.group()].push_back(shard);
             if (each.queued() > 0) backlog_ends_[each.group()][shard] = each.next();
         }
-        if (read.ok()) continue;
-        v1::MissingPart& missing = *missing_.Add();
-        missing.set_part(fmt::format("shard-{}", shard.value()));
-        missing.set_why(read.error().message);
     }
 }
 

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include <pthread.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/rebalance/rebalance_plan.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -103,11 +103,11 @@ class Rebalancer::Run {
 
     // Nobody waits for the answers: a node that misses this forgets the run within seconds.
     void end() const {
-        v1::NodeQuestion question;
-        question.mutable_move()->set_run(id_);
-        question.mutable_move()->set_last(true);
+        v1::MoveOrder question;
+        question.set_run(id_);
+        question.set_last(true);
         for (const NodeSummary& node : nodes_)
-            owner_.door_.ask(node.node, question.SerializeAsString(), [](const auto&) {});
+            NodeAsker(owner_.door_).tell<requests::MoveClients>(node.node, question);
     }
 
     [[nodiscard]] v1::RebalanceReply describe(const char* state) const {
@@ -130,17 +130,17 @@ class Rebalancer::Run {
   private:
     [[nodiscard]] Result<std::vector<v1::MovePart>> ask(
         const std::vector<v1::MoveOrder>& orders) const {
-        std::vector<std::pair<NodeId, std::string>> questions;
-        for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            v1::NodeQuestion question;
-            *question.mutable_move() = orders[i];
-            questions.emplace_back(nodes_[i].node, question.SerializeAsString());
-        }
-        const std::vector<NodeAnswer> answers = NodeAsker(owner_.door_).ask_each(questions);
-        std::vector<v1::MovePart> parts(nodes_.size());
-        for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (const Status read = read_answer(answers[i].bytes, parts[i]); !read.ok())
-                return Error{ErrorCode::Unavailable, nodes_[i].name + ": " + read.error().message};
+        auto answers =
+            NodeAsker(owner_.door_).ask_each<requests::MoveClients>(nodes_, [&](NodeId node) {
+                return orders[static_cast<std::size_t>(
+                    std::ranges::find(nodes_, node, &NodeSummary::node) - nodes_.begin())];
+            });
+        std::vector<v1::MovePart> parts;
+        for (const NodeSummary& each : nodes_) {
+            if (answers.missing.contains(each.node))
+                return Error{ErrorCode::Unavailable,
+                             each.name + ": " + answers.missing[each.node].message};
+            parts.push_back(std::move(answers.parts[each.node]));
         }
         return parts;
     }

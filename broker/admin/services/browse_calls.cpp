@@ -5,13 +5,12 @@
 
 #include <grpcpp/server_context.h>
 #include <quorate/v1/connectors.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/connector_choice.h"
-#include "broker/admin/services/gathering.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -53,14 +52,13 @@ grpc::Status BrowseCalls::browse(const grpc::ServerContext& context, const Conne
         return {grpc::StatusCode::FAILED_PRECONDITION,
                 fmt::format("no node may run connector {}: {}", entry.name, why_unplaced(entry))};
     }
-    v1::NodeQuestion question;
-    v1::ConnectorBrowseQuestion& asked = *question.mutable_connector_browse();
+    v1::ConnectorBrowseQuestion asked;
     asked.set_id(new_browse_id());
     asked.set_text(entry.text);
     asked.set_from(request.from());
     asked.set_depth(request.depth());
     grpc::Status status =
-        calls_.run(context, [&] { return await_listing(context, *node, question, reply); });
+        calls_.run(context, [&] { return await_listing(context, *node, asked, reply); });
     reply.set_name(entry.name);
     reply.set_kind(entry.kind);
     reply.set_node(node->node.value());
@@ -69,30 +67,28 @@ grpc::Status BrowseCalls::browse(const grpc::ServerContext& context, const Conne
 
 grpc::Status BrowseCalls::await_listing(const grpc::ServerContext& context,
                                         const cluster::NodeSummary& node,
-                                        v1::NodeQuestion& question,
+                                        v1::ConnectorBrowseQuestion& question,
                                         v1::ConnectorBrowseReply& reply) const {
     const auto end_by = std::chrono::steady_clock::now() + kWithin;
     Error error{ErrorCode::Unavailable, fmt::format("no result within {} s", kWithin.count())};
     while (!context.IsCancelled() && std::chrono::steady_clock::now() < end_by) {
-        const Result<std::string> answer = std::move(nodes_.ask({node.node}, question)[0].bytes);
-        v1::ConnectorBrowsePart part;
-        if (!answer.ok() || !part.ParseFromString(*answer) ||
-            !reply.ParseFromString(part.reply())) {
-            error = answer.ok() ? Error{ErrorCode::Corrupt, "it sent an invalid response"}
-                                : answer.error();
+        auto part = nodes_.ask_one<requests::BrowseConnector>(node.node, question);
+        if (!part.ok()) {
+            error = part.error();
             break;
         }
-        if (!part.failure().empty()) {
+        if (!part->failure().empty()) {
             return {grpc::StatusCode::FAILED_PRECONDITION,
-                    fmt::format("browsing failed on node {}: {}", node.name, part.failure())};
+                    fmt::format("browsing failed on node {}: {}", node.name, part->failure())};
         }
-        if (part.done()) return grpc::Status::OK;
-        question.mutable_connector_browse()->clear_text();
+        reply.Swap(part->mutable_reply());
+        if (part->done()) return grpc::Status::OK;
+        question.clear_text();
     }
     // Frees a session of the far side at once. If this is lost, the node gives up by itself.
-    question.mutable_connector_browse()->clear_text();
-    question.mutable_connector_browse()->set_cancel(true);
-    target_.nodes.ask(node.node, question.SerializeAsString(), [](const Result<std::string>&) {});
+    question.clear_text();
+    question.set_cancel(true);
+    nodes_.tell<requests::BrowseConnector>(node.node, question);
     return context.IsCancelled() ? cancelled() : failed_browse(node.name, error);
 }
 

@@ -16,6 +16,7 @@ class ServerContext;
 class Status;
 }  // namespace grpc
 namespace quorate::v1 {
+class ConnectorBrowseQuestion;
 class ConnectorBrowseReply;
 class ConnectorBrowseRequest;
 }  // namespace quorate::v1
@@ -40,7 +41,7 @@ class BrowseCalls {
   private:
     [[nodiscard]] grpc::Status await_listing(const grpc::ServerContext& context,
                                              const cluster::NodeSummary& node,
-                                             v1::NodeQuestion& question,
+                                             v1::ConnectorBrowseQuestion& question,
                                              v1::ConnectorBrowseReply& reply) const;
 
     const AdminTarget& target_;

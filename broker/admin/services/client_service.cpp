@@ -3,12 +3,11 @@
 #include <algorithm>
 
 #include <quorate/v1/diagnostics.grpc.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/clients/client_search.h"
 #include "broker/admin/clients/delivery_verdict.h"
-#include "broker/admin/clients/node_survey.h"
+#include "broker/inspect/requests.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -28,23 +27,11 @@ void merge_client_events(NodeId node, const v1::ClientHistoryReply& part,
         events.DeleteSubrange(kClientEventsMax, events.size() - kClientEventsMax);
 }
 
-void name_missing_nodes(const NodeSurvey& nodes,
-                        google::protobuf::RepeatedPtrField<v1::MissingNode>& out) {
-    for (const auto& [node, why] : nodes.missing()) {
-        v1::MissingNode& missing = *out.Add();
-        missing.set_node(node.value());
-        missing.set_why(why);
-    }
-}
-
-v1::DeliveryPart gather_delivery_facts(NodeSurvey& nodes,
+v1::DeliveryPart gather_delivery_facts(const NodeAsker& asker, Respondents& nodes,
                                        const v1::DeliveryExplainRequest& request) {
-    v1::NodeQuestion question;
-    *question.mutable_delivery() = request;
     v1::DeliveryPart facts;
     std::map<uint32_t, v1::DeliveryPart::Connection> connections;
-    v1::DeliveryPart part;
-    nodes.ask(question, part, [&](NodeId node) {
+    for (const auto& [node, part] : asker.ask_further<requests::ExplainDelivery>(nodes, request)) {
         if (part.has_connection())
             (connections[node.value()] = part.connection())
                 .mutable_client()
@@ -53,7 +40,7 @@ v1::DeliveryPart gather_delivery_facts(NodeSurvey& nodes,
         if (part.has_session()) *facts.mutable_session() = part.session();
         if (part.banned()) facts.set_banned(true);
         merge_client_events(node, part.history(), *facts.mutable_history());
-    });
+    }
     // A node that was cut off may hold a connection whose session has moved or ended.
     const auto valid = facts.leads_shard() ? connections.find(facts.session().client().node())
                                            : connections.begin();
@@ -61,7 +48,8 @@ v1::DeliveryPart gather_delivery_facts(NodeSurvey& nodes,
     return facts;
 }
 
-std::map<std::string, uint32_t> shared_members(NodeSurvey& nodes, const v1::DeliveryPart& facts,
+std::map<std::string, uint32_t> shared_members(const NodeAsker& asker, Respondents& nodes,
+                                               const v1::DeliveryPart& facts,
                                                const std::string& topic) {
     const auto shared = [](const v1::DeliveryPart::Filter& each) {
         return each.near_miss().empty() && each.filter().starts_with("$share/");
@@ -70,13 +58,10 @@ std::map<std::string, uint32_t> shared_members(NodeSurvey& nodes, const v1::Deli
     if (std::ranges::none_of(facts.connection().filters(), shared) &&
         std::ranges::none_of(facts.session().filters(), shared))
         return members;
-    v1::NodeQuestion question;
-    question.set_topic(topic);
-    v1::TopicPart part;
-    nodes.ask(question, part, [&](NodeId) {
+    for (const auto& [node, part] : asker.ask_further<requests::ExplainTopic>(nodes, topic)) {
         for (const v1::TopicGroup& group : part.groups())
             members["$share/" + group.name()] = group.members();
-    });
+    }
     return members;
 }
 
@@ -102,12 +87,12 @@ class ClientService final : public v1::Clients::Service {
         if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
-        NodeSurvey nodes(target_.nodes, *summary);
-        v1::NodeQuestion question;
-        question.set_client_history(request->client_id());
-        v1::ClientHistoryReply part;
-        nodes.ask(question, part, [&](NodeId node) { merge_client_events(node, part, *reply); });
-        name_missing_nodes(nodes, *reply->mutable_missing());
+        const auto answers =
+            NodeAsker(target_.nodes)
+                .ask<requests::ListClientEvents>(chosen(*summary, ""), request->client_id());
+        for (const auto& [node, part] : answers.parts)
+            merge_client_events(node, part, *reply);
+        answers.name_missing(*reply->mutable_missing());
         return grpc::Status::OK;
     }
 
@@ -118,16 +103,17 @@ class ClientService final : public v1::Clients::Service {
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic name without wildcards"};
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
-        NodeSurvey nodes(target_.nodes, *summary);
-        const v1::DeliveryPart facts = gather_delivery_facts(nodes, *request);
+        const NodeAsker asker(target_.nodes);
+        Respondents nodes(chosen(*summary, ""));
+        const v1::DeliveryPart facts = gather_delivery_facts(asker, nodes, *request);
         DeliveryRoute route;
-        route.members = shared_members(nodes, facts, request->topic());
+        route.members = shared_members(asker, nodes, facts, request->topic());
         const cluster::GroupSummary* owner =
             group_of_shard(*summary, cluster::shard_of_topic(request->topic(), target_.layout));
         route.topic_has_leader = owner != nullptr && owner->leader != NodeId() &&
-                                 owner->has_quorum() && !nodes.missing().contains(owner->leader);
+                                 owner->has_quorum() && !nodes.missing.contains(owner->leader);
         judge_delivery(facts, route, *reply);
-        name_missing_nodes(nodes, *reply->mutable_missing());
+        nodes.name_missing(*reply->mutable_missing());
         return grpc::Status::OK;
     }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <quorate/v1/connectors.grpc.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
@@ -16,9 +15,10 @@
 #include "broker/admin/services/connector_trial.h"
 #include "broker/admin/services/connector_wait.h"
 #include "broker/admin/services/dead_letter_calls.h"
-#include "broker/admin/services/gathering.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin_types/quotes.h"
+#include "broker/inspect/requests.h"
+#include "proto/base/hash.h"
 
 namespace quorate::broker {
 namespace {
@@ -234,22 +234,21 @@ class ConnectorService final : public v1::Connectors::Service {
              wanted.history->bytes_max >= stored->history->bytes_max))
             return;
         const std::string client_id = store().queue_of(wanted.name, 0);
-        v1::NodeQuestion question = session_question(target_, client_id);
-        v1::HistoryExcessQuestion& limits = *question.mutable_shard()->mutable_history_excess();
+        v1::HistoryExcessQuestion limits;
         limits.set_client_id(client_id);
         limits.set_age_seconds(wanted.history->age_s);
         limits.set_bytes_max(wanted.history->bytes_max);
-        const Result<std::string> answer = Leaders(target_).ask(question, true);
-        v1::RemoveReply excess;
-        if (!read_answer(answer, excess).ok()) {
+        const auto excess = Leaders(target_).ask<requests::CountHistoryExcess>(
+            shard_of(client_id, target_.layout.shards), limits);
+        if (!excess.ok()) {
             reply.add_warnings(
                 fmt::format("connector {}: its shard did not say how many recorded "
                             "messages the lower limit would delete",
                             wanted.name));
-        } else if (excess.removed() > 0) {
+        } else if (excess->removed() > 0) {
             reply.add_warnings(
                 fmt::format("connector {}: the lower limit would delete about {} recorded messages",
-                            wanted.name, excess.removed()));
+                            wanted.name, excess->removed()));
         }
     }
 
@@ -357,9 +356,7 @@ class ConnectorService final : public v1::Connectors::Service {
                 return node.replaced_by != NodeId() ||
                        (!any && std::ranges::count(names, node.name) == 0);
             });
-            v1::NodeQuestion question;
-            question.set_connector_test(entry.text);
-            gather_parts(nodes_, testers, question, reply);
+            nodes_.ask<requests::TestConnector>(testers, entry.text).merge_into(reply);
             if (testers.empty()) {
                 add_failed_test(reply, entry.name, "no node may run it: " + why_unplaced(entry));
                 continue;

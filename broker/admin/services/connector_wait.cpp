@@ -10,7 +10,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
 #include "broker/admin/services/connector_choice.h"
-#include "broker/admin/services/gathering.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -87,9 +87,11 @@ ConnectorWait::Reports ConnectorWait::gather(const std::string& name) const {
     Reports out;
     const auto summary = target_.membership.summary();
     if (!summary.ok()) return out;
-    v1::NodeQuestion question;
-    question.mutable_connector_status()->set_name(name);
-    out.complete = gather_parts(nodes_, chosen(*summary, ""), question, out.status).failure.ok();
+    v1::ConnectorStatusQuestion question;
+    question.set_name(name);
+    const auto answers = nodes_.ask<requests::ReportConnectors>(chosen(*summary, ""), question);
+    answers.merge_into(out.status);
+    out.complete = answers.failure.ok();
     return out;
 }
 

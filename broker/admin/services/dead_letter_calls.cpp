@@ -4,7 +4,6 @@
 #include <set>
 
 #include <grpcpp/server_context.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,8 +11,8 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
 #include "broker/admin/services/change_wait.h"
-#include "broker/admin/services/gathering.h"
 #include "broker/admin/services/shard_leaders.h"
+#include "broker/inspect/requests.h"
 #include "proto/base/hash.h"
 #include "proto/base/number.h"
 
@@ -71,15 +70,8 @@ class LetterQueues {
                                                  v1::DeadLetterQuestion about) const {
         about.set_partition(partition);
         about.set_client_id(target_.definitions.connectors().queue_of(entry_.name, partition));
-        v1::NodeQuestion question;
-        question.mutable_shard()->set_shard(
-            shard_of(about.client_id(), target_.layout.shards).value());
-        *question.mutable_shard()->mutable_dead_letters() = std::move(about);
-        const Result<std::string> answer = Leaders(target_).ask(question, true);
-        if (!answer.ok()) return answer.error();
-        v1::DeadLetterPart part;
-        if (const Status read = read_answer(answer, part); !read.ok()) return read.error();
-        return part;
+        return Leaders(target_).ask<requests::HandleDeadLetters>(
+            shard_of(about.client_id(), target_.layout.shards), about);
     }
     [[nodiscard]] Result<v1::DeadLetterPart> read(const LetterId& from, uint32_t limit,
                                                   bool payload) const {
@@ -216,10 +208,12 @@ Result<uint32_t> partition_to_skip(const DeadLetterCall& call, const ConnectorEn
         return invalid("each partition numbers its own messages, so name the partition too");
     const auto summary = call.target.membership.summary();
     if (!summary.ok()) return summary.error();
-    v1::NodeQuestion question;
-    question.mutable_connector_status()->set_name(entry.name);
+    v1::ConnectorStatusQuestion question;
+    question.set_name(entry.name);
     v1::ConnectorStatusPart status;
-    gather_parts(NodeAsker(call.target.nodes), chosen(*summary, ""), question, status);
+    NodeAsker(call.target.nodes)
+        .ask<requests::ReportConnectors>(chosen(*summary, ""), question)
+        .merge_into(status);
     v1::ConnectorShowReply view;
     describe_connector(entry, status, true, view);
     std::vector<uint32_t> waiting;
@@ -240,8 +234,7 @@ grpc::Status await_skip(const DeadLetterCall& call, const LetterQueues& queues,
                         v1::DeadLetterPart head, v1::ConnectorSkipReply& reply) {
     constexpr unsigned kPollsPerRequest = 10;
     ChangeWait wait(call.context);
-    v1::NodeQuestion question;
-    v1::ConnectorSkipQuestion& skip = *question.mutable_connector_skip();
+    v1::ConnectorSkipQuestion skip;
     skip.set_name(reply.name());
     skip.set_partition(reply.partition());
     skip.set_through(reply.through());
@@ -250,7 +243,7 @@ grpc::Status await_skip(const DeadLetterCall& call, const LetterQueues& queues,
         // Without waiting, or a silent node would hold up every poll.
         for (const NodeId node : call.target.nodes.running()) {
             if (polls % kPollsPerRequest == 0)
-                call.target.nodes.ask(node, question.SerializeAsString(), [](const auto&) {});
+                NodeAsker(call.target.nodes).tell<requests::SkipConnectorHead>(node, skip);
         }
         if (!wait.pause()) {
             return {grpc::StatusCode::DEADLINE_EXCEEDED,

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <quorate/v1/histories.grpc.pb.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
@@ -15,9 +14,9 @@
 #include "broker/admin/histories/recorded_message.h"
 #include "broker/admin/histories/replay_step.h"
 #include "broker/admin/services/change_wait.h"
-#include "broker/admin/services/gathering.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/history/history_position.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -34,10 +33,11 @@ class HistoryService final : public v1::Histories::Service {
         if (entries.empty()) return grpc::Status::OK;
         const auto summary = target_.membership.local_summary();
         if (!summary.ok()) return status_of(summary.error());
-        v1::NodeQuestion question;
-        question.mutable_connector_status();
+
         v1::ConnectorStatusPart status;
-        gather_parts(NodeAsker(target_.nodes), chosen(*summary, ""), question, status);
+        NodeAsker(target_.nodes)
+            .ask<requests::ReportConnectors>(chosen(*summary, ""), {})
+            .merge_into(status);
         for (const ConnectorEntry& entry : entries)
             describe_history(entry, status, *reply->add_histories());
         *reply->mutable_missing() = status.missing();
@@ -149,8 +149,7 @@ class HistoryService final : public v1::Histories::Service {
                                      v1::HistoryPurgeReply& reply, AdminChange& change) const {
         HistorySource source(target_);
         if (grpc::Status refused = source.open(request.name()); !refused.ok()) return refused;
-        v1::NodeQuestion question = session_question(target_, source.client_id());
-        v1::HistoryPurgeQuestion& cut = *question.mutable_shard()->mutable_purge_history();
+        v1::HistoryPurgeQuestion cut;
         if (grpc::Status failed = find_cut(context, source, request.before(), cut); !failed.ok())
             return failed;
         reply.set_name(request.name());
@@ -160,16 +159,14 @@ class HistoryService final : public v1::Histories::Service {
         cut.set_client_id(source.client_id());
         cut.set_dry_run(request.dry_run());
         // It names its messages by number, so it may be repeated.
-        const Result<std::string> answer = Leaders(target_).ask(question, true);
+        const auto answer = Leaders(target_).ask<requests::PurgeRecorded>(source.shard(), cut);
         if (!answer.ok() && answer.error().code == ErrorCode::Unavailable && !request.dry_run()) {
             return {grpc::StatusCode::DEADLINE_EXCEEDED,
                     "the outcome is unknown, and the purge may still take effect: " +
                         answer.error().message};
         }
         if (!answer.ok()) return status_of(answer.error());
-        v1::RemoveReply done;
-        if (!done.ParseFromString(*answer))
-            return {grpc::StatusCode::UNAVAILABLE, "a node sent an invalid response"};
+        const v1::RemoveReply& done = *answer;
         reply.set_messages(done.removed());
         change = {fmt::format("{} messages", done.removed() + done.kept()),
                   fmt::format("{} messages", done.kept())};

@@ -34,7 +34,7 @@ class MessageService final : public v1::Messages::Service {
         asked.set_after(*after);
         TreeQuery query(target_, kSearchPatience);
         if (const auto end = query.search(asked, *reply)) reply->set_next(cursor_of_topic(*end));
-        query.add_missing([reply] { return reply->add_missing(); });
+        query.add_missing(*reply->mutable_missing());
         return grpc::Status::OK;
     }
 

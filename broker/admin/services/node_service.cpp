@@ -6,16 +6,15 @@
 #include <map>
 #include <thread>
 
-#include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.grpc.pb.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "broker/admin/admin_answers.h"
-#include "broker/admin/services/gathering.h"
 #include "broker/admin/services/hash_samples.h"
 #include "broker/admin/services/leader_moves.h"
+#include "broker/inspect/requests.h"
 #include "broker/security/cluster_bans.h"
 
 namespace quorate::broker {
@@ -27,7 +26,6 @@ using cluster::MetaCode;
 using cluster::NodeSummary;
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
-using About = void (v1::OwnQuestion::*)(bool);
 
 constexpr milliseconds kPoll{50};
 constexpr std::chrono::seconds kHashWithin{2};
@@ -119,7 +117,7 @@ class NodeService final : public v1::Nodes::Service {
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         v1::NodeShowReply nodes;
-        gather(chosen(*summary, ""), &v1::OwnQuestion::set_detail, nodes);
+        gather<requests::ShowNode>(chosen(*summary, ""), nodes);
         add_problems(nodes, *reply);
         // Asking the nodes may have taken seconds.
         const auto after = target_.membership.summary();
@@ -143,7 +141,7 @@ class NodeService final : public v1::Nodes::Service {
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request->node());
         if (nodes.empty()) return not_found("node", request->node());
-        gather(nodes, &v1::OwnQuestion::set_detail, *reply);
+        gather<requests::ShowNode>(nodes, *reply);
         std::map<uint32_t, v1::NodeDetail> own;
         for (const v1::NodeDetail& each : reply->nodes())
             own[each.node()] = each;
@@ -157,19 +155,19 @@ class NodeService final : public v1::Nodes::Service {
     }
     grpc::Status ListenerList(grpc::ServerContext*, const v1::NodeRequest* request,
                               v1::ListenerListReply* reply) override {
-        return ask(*request, &v1::OwnQuestion::set_listeners, *reply);
+        return ask<requests::ListListeners>(*request, *reply);
     }
     grpc::Status CertificateList(grpc::ServerContext*, const v1::NodeRequest* request,
                                  v1::CertificateListReply* reply) override {
-        return ask(*request, &v1::OwnQuestion::set_certificates, *reply);
+        return ask<requests::ListCertificates>(*request, *reply);
     }
     grpc::Status CertificateReload(grpc::ServerContext* context, const v1::NodeRequest* request,
                                    v1::ReloadReply* reply) override {
-        return reload(*context, *request, *reply, &v1::OwnQuestion::set_reload_certificates);
+        return reload<requests::ReloadCertificates>(*context, *request, *reply);
     }
     grpc::Status ConfigReload(grpc::ServerContext* context, const v1::NodeRequest* request,
                               v1::ReloadReply* reply) override {
-        return reload(*context, *request, *reply, &v1::OwnQuestion::set_reload_config);
+        return reload<requests::ReloadConfig>(*context, *request, *reply);
     }
 
     grpc::Status ReplicaList(grpc::ServerContext*, const v1::GroupRequest* request,
@@ -247,26 +245,25 @@ class NodeService final : public v1::Nodes::Service {
     }
 
   private:
-    template <typename Reply>
-    void gather(const std::vector<NodeSummary>& nodes, About about, Reply& reply) const {
-        v1::NodeQuestion question;
-        (question.mutable_own()->*about)(true);
-        gather_parts(nodes_, nodes, question, reply);
+    template <typename Request>
+    void gather(const std::vector<NodeSummary>& nodes, typename Request::Reply& reply) const {
+        nodes_.ask<Request>(nodes, {}).merge_into(reply);
     }
-    template <typename Reply>
-    grpc::Status ask(const v1::NodeRequest& request, About about, Reply& reply) const {
+    template <typename Request>
+    grpc::Status ask(const v1::NodeRequest& request, typename Request::Reply& reply) const {
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request.node());
         if (nodes.empty()) return not_found("node", request.node());
-        gather(nodes, about, reply);
+        gather<Request>(nodes, reply);
         return grpc::Status::OK;
     }
 
+    template <typename Request>
     grpc::Status reload(const grpc::ServerContext& context, const v1::NodeRequest& request,
-                        v1::ReloadReply& reply, About about) const {
+                        v1::ReloadReply& reply) const {
         AdminChange& change = AdminCall::of(context).change;
-        grpc::Status status = ask(request, about, reply);
+        grpc::Status status = ask<Request>(request, reply);
         const auto complete =
             std::count_if(reply.nodes().begin(), reply.nodes().end(),
                           [](const v1::Reloaded& each) { return each.complete(); });
@@ -280,7 +277,7 @@ class NodeService final : public v1::Nodes::Service {
         if (!name.empty() && find_group(summary, name) == nullptr)
             return not_found("Raft group", name);
         v1::ReplicaListReply all;
-        gather(chosen(summary, ""), &v1::OwnQuestion::set_replicas, all);
+        gather<requests::ListReplicas>(chosen(summary, ""), all);
         *reply.mutable_missing() = all.missing();
         for (const GroupSummary& group : summary.groups) {
             if (!name.empty() && group.name != name) continue;
@@ -333,11 +330,11 @@ class NodeService final : public v1::Nodes::Service {
         }
         // The leader of a shard follows what is preferred by itself.
         if (cluster::shard_of_group(group.group) || group.leader == NodeId()) return {};
-        v1::NodeQuestion question;
-        v1::HandOverQuestion& asked = *question.mutable_own()->mutable_hand_over();
+        v1::HandOverQuestion asked;
         asked.set_group(group.group.value());
         asked.set_node(to.value());
-        nodes_.ask({group.leader}, question).front().bytes.ignore_because("who leads will tell");
+        nodes_.ask_one<requests::HandOverGroup>(group.leader, asked)
+            .ignore_because("who leads will tell");
         return {};
     }
 

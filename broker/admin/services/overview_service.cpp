@@ -6,8 +6,6 @@
 
 #include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/diagnostics.grpc.pb.h>
-#include <quorate/v1/inspect.pb.h>
-#include <quorate/v1/nodes.pb.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
@@ -17,6 +15,7 @@
 #include "broker/admin/overview/recent_answers.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/admin_types/failing_replicas.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -25,15 +24,6 @@ constexpr std::chrono::milliseconds kReportsWithin{750};
 // For further questions to the nodes that have just answered.
 constexpr std::chrono::milliseconds kDetailsWithin{250};
 constexpr std::chrono::seconds kOverviewSharedFor{1};
-
-std::vector<NodeId> nodes_in_contact(const cluster::ClusterSummary& summary) {
-    std::vector<NodeId> out;
-    for (const cluster::NodeSummary& node : summary.nodes) {
-        if (node.state != cluster::NodeState::Gone && node.running != Incarnation())
-            out.push_back(node.node);
-    }
-    return out;
-}
 
 // Callers that arrive while the nodes are being asked wait for that result.
 class OverviewSource {
@@ -58,11 +48,11 @@ class OverviewSource {
     Status gather(v1::OverviewReply& out) {
         const auto before = target_.membership.local_summary();
         if (!before.ok()) return before.error();
-        v1::NodeQuestion question;
-        question.set_overview(true);
+
         OverviewInput input;
         input.standalone = target_.membership.standalone();
-        input.answers = reports_.ask(nodes_in_contact(*before), question);
+        input.answers =
+            reports_.ask<requests::ReportOverview>(Respondents(chosen(*before, "")).answering, {});
         find_stopped_replicas(input);
         judge_connectors(input, out);
         if (target_.access.acl_left_open())
@@ -78,34 +68,28 @@ class OverviewSource {
         return {};
     }
 
-    [[nodiscard]] std::vector<NodeAnswer> ask_details(const std::vector<NodeId>& nodes,
-                                                      const v1::NodeQuestion& question,
-                                                      RecentAnswers& recent,
-                                                      OverviewInput& input) const {
-        std::vector<NodeAnswer> answers = details_.ask(nodes, question);
+    template <typename Request>
+    [[nodiscard]] std::map<NodeId, typename Request::Reply> ask_details(
+        const std::vector<NodeId>& nodes, RecentAnswers<typename Request::Reply>& recent,
+        OverviewInput& input) const {
+        auto answers = details_.ask<Request>(nodes, {});
         answers = recent.complete(std::move(answers), std::chrono::steady_clock::now());
-        for (const NodeAnswer& answer : answers) {
-            if (!answer.bytes.ok()) input.without_details.insert(answer.node);
-        }
-        return answers;
+        for (const auto& [node, why] : answers.missing)
+            input.without_details.insert(node);
+        return std::move(answers.parts);
     }
 
     void find_stopped_replicas(OverviewInput& input) {
         std::vector<NodeId> affected;
-        for (const NodeAnswer& answer : input.answers) {
-            v1::OverviewPart part;
-            if (!answer.read(part)) continue;
+        for (const auto& [node, part] : input.answers.parts) {
             const bool stopped = std::ranges::any_of(part.problems(), [](const v1::Problem& each) {
                 return is_kind(each, ProblemKind::ReplicaStopped) ||
                        is_kind(each, ProblemKind::FollowersStalled);
             });
-            if (stopped) affected.push_back(answer.node);
+            if (stopped) affected.push_back(node);
         }
-        v1::NodeQuestion question;
-        question.mutable_own()->set_replicas(true);
-        for (const NodeAnswer& answer : ask_details(affected, question, replicas_, input)) {
-            v1::ReplicaListReply list;
-            if (!answer.read(list)) continue;
+        for (const auto& [asked, list] :
+             ask_details<requests::ListReplicas>(affected, replicas_, input)) {
             for (const auto& [group, node] : failing_replicas(list))
                 input.stopped_replicas.emplace(GroupId(group), NodeId(node));
         }
@@ -114,21 +98,12 @@ class OverviewSource {
     void judge_connectors(OverviewInput& input, v1::OverviewReply& out) {
         const std::vector<ConnectorEntry> entries = target_.definitions.connectors().all();
         if (entries.empty()) return;
-        std::vector<NodeId> responsive;
-        for (const NodeAnswer& report : input.answers) {
-            if (report.bytes.ok()) responsive.push_back(report.node);
-        }
-        v1::NodeQuestion question;
-        question.mutable_connector_status();
+        const auto parts =
+            ask_details<requests::ReportConnectors>(input.answers.answering, connectors_, input);
         v1::ConnectorStatusPart status;
-        std::size_t answered = 0;
-        for (const NodeAnswer& answer : ask_details(responsive, question, connectors_, input)) {
-            v1::ConnectorStatusPart part;
-            if (!answer.read(part)) continue;
+        for (const auto& [node, part] : parts)
             status.MergeFrom(part);
-            ++answered;
-        }
-        const bool complete = answered == details_.running().size();
+        const bool complete = parts.size() == details_.running().size();
         for (const ConnectorEntry& entry : entries) {
             v1::ConnectorShowReply view;
             describe_connector(entry, status, complete, view);
@@ -140,8 +115,8 @@ class OverviewSource {
     const NodeAsker reports_;
     const NodeAsker details_;
     std::mutex mutex_;  // guards what follows
-    RecentAnswers replicas_;
-    RecentAnswers connectors_;
+    RecentAnswers<v1::ReplicaListReply> replicas_;
+    RecentAnswers<v1::ConnectorStatusPart> connectors_;
     v1::OverviewReply shared_;
     std::chrono::steady_clock::time_point valid_until_;
 };
@@ -158,7 +133,7 @@ class SampleSource {
             valid_until_ = std::chrono::steady_clock::now() + kOverviewSharedFor;
         }
         merged_.read(after_ms, running_, out);
-        out.mutable_missing()->Add(missing_.begin(), missing_.end());
+        *out.mutable_missing() = missing_;
         return {};
     }
 
@@ -167,29 +142,19 @@ class SampleSource {
         const auto summary = target_.membership.local_summary();
         if (!summary.ok()) return summary.error();
         merged_.advance(SystemClock().wall());
-        running_ = nodes_in_contact(*summary);
-        missing_.clear();
-        for (const cluster::NodeSummary& node : summary->nodes) {
-            if (node.state == cluster::NodeState::Gone || node.running != Incarnation()) continue;
-            fill(NodeAnswer{node.node, Error{ErrorCode::Unavailable, why_absent(node)}},
-                 missing_.emplace_back());
-        }
-        std::vector<std::pair<NodeId, std::string>> questions;
-        for (const NodeId node : running_) {
-            if (!merged_.lacks_newest(node)) continue;
-            v1::NodeQuestion question;
-            question.mutable_history()->set_after_ms(
-                static_cast<uint64_t>(merged_.fetched_until(node).count()));
-            questions.emplace_back(node, question.SerializeAsString());
-        }
-        for (const NodeAnswer& answer : asker_.ask_each(questions)) {
-            v1::HistoryPart part;
-            if (answer.read(part)) {
-                merged_.add(answer.node, part);
-            } else {
-                fill(answer, missing_.emplace_back());
-            }
-        }
+        Respondents members(chosen(*summary, ""));
+        running_ = members.answering;
+        std::erase_if(members.answering,
+                      [this](NodeId node) { return !merged_.lacks_newest(node); });
+        const auto answers = asker_.ask_each<requests::ReportSamples>(members, [this](NodeId node) {
+            v1::HistoryRequest question;
+            question.set_after_ms(static_cast<uint64_t>(merged_.fetched_until(node).count()));
+            return question;
+        });
+        for (const auto& [node, part] : answers.parts)
+            merged_.add(node, part);
+        missing_.Clear();
+        answers.name_missing(missing_);
         return {};
     }
 
@@ -198,7 +163,7 @@ class SampleSource {
     std::mutex mutex_;  // guards what follows
     MergedHistory merged_;
     std::vector<NodeId> running_;
-    std::vector<v1::MissingNode> missing_;
+    MissingNodes missing_;
     std::chrono::steady_clock::time_point valid_until_;
 };
 

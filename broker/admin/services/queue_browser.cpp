@@ -1,12 +1,11 @@
 #include "broker/admin/services/queue_browser.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
-#include "broker/admin/node_asker.h"
 #include "proto/base/hash.h"
 #include "proto/base/hex.h"
+#include "proto/base/number.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -14,18 +13,6 @@ namespace {
 
 constexpr std::string_view kQueuePartPrefix = "shard-";
 constexpr std::string_view kQueueGroupPrefix = "$share/";
-
-std::string queue_part_name(ShardId shard) {
-    return std::string(kQueuePartPrefix) + std::to_string(shard.value());
-}
-
-std::optional<uint64_t> whole_queue_number(std::string_view text) {
-    uint64_t number = 0;
-    const char* const end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, number);
-    if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-    return number;
-}
 
 }  // namespace
 
@@ -48,7 +35,7 @@ Status QueueBrowser::select(const std::string& client_id, const std::string& gro
 
 Result<ShardId> QueueBrowser::part_named(std::string_view name) const {
     const auto number = name.starts_with(kQueuePartPrefix)
-                            ? whole_queue_number(name.substr(kQueuePartPrefix.size()))
+                            ? parse_number<uint64_t>(name.substr(kQueuePartPrefix.size()))
                             : std::nullopt;
     if (number && *number < layout_.shards &&
         (*number == home_.value() || !question_.group().empty()))
@@ -64,7 +51,7 @@ Status QueueBrowser::resume(const std::string& cursor) {
     std::optional<uint64_t> from;
     if (colon != std::string::npos) {
         if (const auto text = decode_hex(cursor.substr(colon + 1)))
-            from = text->empty() ? 0 : whole_queue_number(*text);
+            from = text->empty() ? 0 : parse_number<uint64_t>(*text);
     }
     if (!part.ok() || !from) {
         return Error{ErrorCode::InvalidArgument,
@@ -80,30 +67,18 @@ Status QueueBrowser::resume(const std::string& cursor) {
 }
 
 Result<v1::QueuePart> QueueBrowser::step() {
-    v1::QueuePart part;
-    const auto ask = [&]() -> Status {
-        v1::NodeQuestion asked;
-        if (holder_ == NodeId()) {
-            asked.mutable_shard()->set_shard(at_.value());
-            *asked.mutable_shard()->mutable_browse() = question_;
-        } else {
-            *asked.mutable_memory_queue() = question_;
-        }
-        const Result<std::string> answer = ask_(holder_, asked);
-        return read_answer(answer, part);
-    };
-    Status status = ask();
-    if (status.ok() && part.node() != 0) {
-        holder_ = NodeId(part.node());
-        question_.set_loop(part.loop());
-        question_.set_slot(part.slot());
-        status = ask();
+    Result<v1::QueuePart> part = ask_({at_, holder_}, question_);
+    if (part.ok() && part->node() != 0) {
+        holder_ = NodeId(part->node());
+        question_.set_loop(part->loop());
+        question_.set_slot(part->slot());
+        part = ask_({at_, holder_}, question_);
     }
-    if (!status.ok()) return status.error();
-    if (at_ == home_) parts_.assign(part.parts().begin(), part.parts().end());
+    if (!part.ok()) return part;
+    if (at_ == home_) parts_.assign(part->parts().begin(), part->parts().end());
     if (question_.group().empty()) return part;
-    for (v1::QueueEntry& entry : *part.mutable_messages())
-        entry.set_part(queue_part_name(at_));
+    for (v1::QueueEntry& entry : *part->mutable_messages())
+        entry.set_part(ListPart{at_}.name());
     return part;
 }
 
@@ -115,9 +90,7 @@ Status QueueBrowser::next_page(v1::QueueShowReply& out) {
     } else if (at_ == home_) {
         return part.error();
     } else if (part.error().code != ErrorCode::NotFound) {  // else it has ended meanwhile
-        v1::MissingPart& missing = *out.add_missing();
-        missing.set_part(queue_part_name(at_));
-        missing.set_why(part.error().message);
+        ListPart{at_}.name_missing(part.error().message, *out.mutable_missing());
     }
     question_.set_from(part.ok() ? part->next() : 0);
     out.clear_next();
@@ -128,7 +101,7 @@ Status QueueBrowser::next_page(v1::QueueShowReply& out) {
         at_ = ShardId(*next);
     }
     const std::string from = question_.from() == 0 ? "" : std::to_string(question_.from());
-    out.set_next(queue_part_name(at_) + ":" + encode_hex(from));
+    out.set_next(ListPart{at_}.name() + ":" + encode_hex(from));
     return {};
 }
 
@@ -167,8 +140,7 @@ Status QueueBrowser::peek(const v1::PeekRequest& request, v1::PeekReply& out) {
     question_.set_content(true);
     Result<v1::QueuePart> part = step();
     if (!part.ok()) return part.error();
-    if (part->messages().empty())
-        return Error{ErrorCode::Corrupt, "a node sent an invalid response"};
+    if (part->messages().empty()) return cluster::invalid_reply();
     out.mutable_message()->Swap(part->mutable_messages(0));
     out.mutable_payload()->swap(*part->mutable_payload());
     out.mutable_properties()->Swap(part->mutable_properties());

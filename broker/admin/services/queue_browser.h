@@ -15,6 +15,7 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include "broker/admin/shard_walk.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -26,8 +27,8 @@ class QueueBrowser {
     static constexpr uint64_t kScannedMax = 100'000;
     static constexpr uint32_t kStepsMax = 256;
 
-    // A serialized QueuePart: from that node, or with NodeId() from the leader of the shard.
-    using Ask = std::function<Result<std::string>(NodeId, const v1::NodeQuestion&)>;
+    // From the loop of that node, or from the leader of that shard.
+    using Ask = std::function<Result<v1::QueuePart>(const ListPart&, const v1::QueueQuestion&)>;
     // False: the caller has left.
     using Write = std::function<bool(const v1::QueueShowReply&)>;
 

@@ -10,6 +10,7 @@
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/inspect/requests.h"
 #include "broker/tenants/tenant_table.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/topic.h"
@@ -91,11 +92,11 @@ class QueueService final : public v1::Queues::Service {
 
     grpc::Status DelayedList(Context*, const v1::WaitingRequest* request,
                              v1::WaitingReply* reply) override {
-        return walk(&v1::WaitingQuestion::mutable_delayed, *request, *reply);
+        return walk_waiting(&v1::WaitingQuestion::mutable_delayed, *request, *reply);
     }
     grpc::Status CommandList(Context*, const v1::WaitingRequest* request,
                              v1::WaitingReply* reply) override {
-        return walk(&v1::WaitingQuestion::mutable_commands, *request, *reply);
+        return walk_waiting(&v1::WaitingQuestion::mutable_commands, *request, *reply);
     }
     grpc::Status DelayedCancel(Context* context, const v1::WaitingRequest* request,
                                v1::WaitingReply* reply) override {
@@ -104,7 +105,8 @@ class QueueService final : public v1::Queues::Service {
         if (one == !request->topic().empty() || (one && !request->tenant().empty()))
             return {grpc::StatusCode::INVALID_ARGUMENT,
                     "expected either the ID of a delayed message, or a topic filter"};
-        const grpc::Status status = walk(&v1::WaitingQuestion::mutable_cancel, *request, *reply);
+        const grpc::Status status =
+            walk_waiting(&v1::WaitingQuestion::mutable_cancel, *request, *reply);
         audited.after = fmt::format("{} cancelled", reply->cancelled());
         return status.ok() && one && reply->cancelled() == 0
                    ? not_found("delayed message", request->id())
@@ -235,11 +237,9 @@ class QueueService final : public v1::Queues::Service {
                               const QueueSurvey& survey) -> grpc::Status {
             const std::string dead = cluster::dead_letter_group(record.group());
             audited.after = fmt::format("{} dead letters", reply.queue().dead_letters());
-            v1::NodeQuestion question;
-            question.mutable_shard()->set_shard(
-                cluster::shard_of_group(dead, target_.layout).value());
-            v1::WaitingQuestion::Take& step =
-                *question.mutable_shard()->mutable_waiting()->mutable_take();
+            const ShardId shard = cluster::shard_of_group(dead, target_.layout);
+            v1::WaitingQuestion question;
+            v1::WaitingQuestion::Take& step = *question.mutable_take();
             step.set_group(dead);
             step.set_to(redrives ? record.group() : "");
             step.set_before(request.dry_run() ? 0 : survey.group(dead).next());
@@ -247,11 +247,9 @@ class QueueService final : public v1::Queues::Service {
                 return {grpc::StatusCode::UNAVAILABLE,
                         "the shard of the dead letters is not ready; try again"};
             for (ChangeWait wait(context);;) {
-                v1::WaitingPart part;
-                if (const Status read = read_answer(Leaders(target_).ask(question, true), part);
-                    !read.ok())
-                    return status_of(read.error());
-                if (!part.more()) return grpc::Status::OK;
+                const auto part = Leaders(target_).ask<requests::HandleWaiting>(shard, question);
+                if (!part.ok()) return status_of(part.error());
+                if (!part->more()) return grpc::Status::OK;
                 if (!wait.pause())
                     return {grpc::StatusCode::DEADLINE_EXCEEDED,
                             "only some dead letters were taken; repeat the command"};
@@ -263,13 +261,14 @@ class QueueService final : public v1::Queues::Service {
     }
 
     // Makes the filter one of stored topics, and says where the walk begins.
-    grpc::Status prepare(v1::WaitingRequest& asked, WaitingId& from) const {
-        const std::string& place = asked.id().empty() ? asked.after() : asked.id();
+    grpc::Status prepare(v1::WaitingRequest& asked, ShardWalk& walk) const {
+        const std::string place = asked.id().empty() ? asked.after() : asked.id();
         const std::optional<WaitingId> parsed =
             place.empty() ? WaitingId() : WaitingId::parse(place);
-        if (!parsed || parsed->shard.value() >= target_.layout.shards)
+        if (!parsed ||
+            !walk.resume({parsed->shard}, parsed->key == cluster::DelayedKey() ? "" : place))
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected an ID or a cursor from the list"};
-        from = *parsed;
+
         if (!asked.topic().empty() && !mqtt::valid_topic_filter(asked.topic()))
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic filter"};
         const auto tenant = stored_tenant(*target_.definitions.users(), asked.tenant());
@@ -280,44 +279,41 @@ class QueueService final : public v1::Queues::Service {
         return grpc::Status::OK;
     }
 
-    grpc::Status walk(v1::WaitingRequest* (v1::WaitingQuestion::*about)(),
-                      const v1::WaitingRequest& request, v1::WaitingReply& reply) const {
+    grpc::Status walk_waiting(v1::WaitingRequest* (v1::WaitingQuestion::*about)(),
+                              const v1::WaitingRequest& request, v1::WaitingReply& reply) const {
         constexpr uint32_t kListedMax = 500;
         constexpr std::size_t kReplyBytes = 1U << 20U;
-        v1::NodeQuestion question;
-        v1::WaitingQuestion& waiting = *question.mutable_shard()->mutable_waiting();
+        v1::WaitingQuestion waiting;
         v1::WaitingRequest& asked = *(waiting.*about)() = request;
-        WaitingId from;
-        if (grpc::Status bad = prepare(asked, from); !bad.ok()) return bad;
+        ShardWalk walk(target_.layout.shards,
+                       request.limit() == 0 ? kListedMax : std::min(request.limit(), kListedMax));
+        if (grpc::Status bad = prepare(asked, walk); !bad.ok()) return bad;
         const bool cancels = waiting.has_cancel();
         if (!cancels) asked.clear_id();
-        const uint32_t limit =
-            request.limit() == 0 ? kListedMax : std::min(request.limit(), kListedMax);
+
         const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+        const auto listed = [](const v1::WaitingPart& part) { return part.page().messages_size(); };
         Leaders leaders(target_);
-        while (from.shard.value() < target_.layout.shards) {
-            const auto listed = static_cast<uint32_t>(reply.messages_size());
-            if (listed >= limit || std::chrono::steady_clock::now() > until ||
-                reply.ByteSizeLong() > kReplyBytes) {
-                reply.set_next(from.text());
-                break;
+        while (walk.goes_on() && std::chrono::steady_clock::now() <= until &&
+               reply.ByteSizeLong() <= kReplyBytes) {
+            asked.set_after(walk.after());
+            asked.set_limit(cancels ? UINT32_MAX : walk.room());
+            auto part = cancels ? leaders.ask<requests::HandleWaiting>(walk.part().shard, waiting,
+                                                                       Repeat::OnlyIfNotDone)
+                                : leaders.page<requests::HandleWaiting>(walk, waiting, listed);
+            if (!part.ok()) {
+                if (cancels) return status_of(part.error());
+                walk.part().name_missing(part.error().message, *reply.mutable_missing());
+                part = v1::WaitingPart();
             }
-            question.mutable_shard()->set_shard(from.shard.value());
-            asked.set_after(from.text());
-            asked.set_limit(cancels ? UINT32_MAX : limit - listed);
-            v1::WaitingPart part;
-            if (const Status read = read_answer(leaders.ask(question, !cancels), part);
-                !read.ok()) {
-                if (cancels) return status_of(read.error());
-                v1::MissingPart& missing = *reply.add_missing();
-                missing.set_part(fmt::format("shard-{}", from.shard.value()));
-                missing.set_why(read.error().message);
-            }
-            reply.mutable_messages()->MergeFrom(part.page().messages());
-            reply.set_cancelled(reply.cancelled() + part.page().cancelled());
-            if (!asked.id().empty()) break;
-            from = WaitingId::parse(part.page().next()).value_or(WaitingId{from.shard.next()});
+            reply.mutable_messages()->MergeFrom(part->page().messages());
+            reply.set_cancelled(reply.cancelled() + part->page().cancelled());
+            if (!asked.id().empty()) return grpc::Status::OK;
+            walk.advance(part->page().next(), listed(*part));
         }
+        if (!walk.ended())
+            reply.set_next(walk.after().empty() ? WaitingId{walk.part().shard}.text()
+                                                : walk.after());
         return grpc::Status::OK;
     }
 

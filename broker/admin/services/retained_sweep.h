@@ -9,10 +9,10 @@
 #include <functional>
 #include <string>
 
+#include "proto/base/ids.h"
 #include "proto/base/result.h"
 
 namespace quorate::v1 {
-class NodeQuestion;
 class RemoveMatchingReply;
 class RemoveMatchingRequest;
 }  // namespace quorate::v1
@@ -23,8 +23,8 @@ struct RetainedSweep {
     static constexpr int kExamplesMax = 5;
 
     uint32_t shards = 0;
-    // As Leaders::ask.
-    std::function<Result<std::string>(const v1::NodeQuestion&, bool harmless)> ask;
+    // One step in a shard, which may be repeated only if it is a dry run.
+    std::function<Result<v1::RemoveMatchingReply>(ShardId, const v1::RemoveMatchingRequest&)> ask;
     // Asked after each step. False: the reply says where to go on.
     std::function<bool()> go_on;
 };

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/admin/node_asker.h"
+#include "broker/admin/shard_walk.h"
 
 namespace quorate::broker {
 namespace {
@@ -50,24 +50,22 @@ const SpreadQueues::Parts* SpreadQueues::parts_in(ShardId shard, v1::SharedQueue
     auto found = fetched_.find(shard);
     if (found == fetched_.end()) {
         found = fetched_.emplace(shard, fetch(shard)).first;
-        if (!found->second.ok()) {
-            v1::MissingPart& missing = *page.add_missing();
-            missing.set_part("shard-" + std::to_string(shard.value()));
-            missing.set_why(found->second.error().message);
-        }
+        if (!found->second.ok())
+            ListPart{shard}.name_missing(found->second.error().message, *page.mutable_missing());
     }
     return found->second.ok() ? &*found->second : nullptr;
 }
 
 Result<SpreadQueues::Parts> SpreadQueues::fetch(ShardId shard) const {
     Parts parts;
-    v1::SharedQueueListReply page;
+    std::string after;
     do {
-        const Result<std::string> answer = ask_(shard, page.next());
-        if (const Status read = read_answer(answer, page); !read.ok()) return read.error();
-        for (const v1::SharedQueue& part : page.groups())
+        const auto page = ask_(shard, after);
+        if (!page.ok()) return page.error();
+        for (const v1::SharedQueue& part : page->groups())
             parts.emplace(part.group(), part);
-    } while (!page.next().empty());
+        after = page->next();
+    } while (!after.empty());
     return parts;
 }
 

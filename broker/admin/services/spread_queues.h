@@ -19,12 +19,12 @@ namespace quorate::broker {
 
 class SpreadQueues {
   public:
-    // One page of ShardQuestion.shared_parts, serialized.
-    using Ask = std::function<Result<std::string>(ShardId, const std::string& after)>;
+    // One page of requests::ListGroupParts.
+    using Ask = std::function<Result<v1::SharedQueueListReply>(ShardId, const std::string& after)>;
 
     explicit SpreadQueues(Ask ask) : ask_(std::move(ask)) {}
 
-    // Completes a page of ShardQuestion.shared_queues, and removes the rows below `queued_min`.
+    // Completes a page of requests::ListGroupHomes, and removes the rows below `queued_min`.
     void complete(v1::SharedQueueListReply& page, uint64_t queued_min);
 
   private:

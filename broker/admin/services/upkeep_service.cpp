@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <map>
 
-#include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/upkeep.grpc.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/rebalance/rebalancer.h"
-#include "broker/admin/services/gathering.h"
+#include "broker/inspect/requests.h"
 #include "broker/security/cluster_tokens.h"
 #include "broker/tracing/trace_join.h"
 
@@ -18,16 +17,8 @@ namespace quorate::broker {
 namespace {
 
 using cluster::NodeSummary;
-using Question = v1::UpkeepQuestion;
 
 constexpr std::size_t kTokensMax = 256;
-
-template <typename Request>
-v1::NodeQuestion of(Request* (Question::*about)(), const Request& request) {
-    v1::NodeQuestion question;
-    *(question.mutable_upkeep()->*about)() = request;
-    return question;
-}
 
 void describe(const IssuedToken& token, v1::Token& out) {
     out.set_name(token.name);
@@ -54,23 +45,23 @@ class UpkeepService final : public v1::Upkeep::Service {
     // Reading them is not noted: who follows a log would fill it.
     grpc::Status LogTail(grpc::ServerContext*, const v1::TailRequest* request,
                          v1::TailReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_log, *request), *reply);
+        return ask<requests::TailLog>(request->node(), *request, *reply);
     }
     grpc::Status AuditTail(grpc::ServerContext*, const v1::TailRequest* request,
                            v1::TailReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_audit, *request), *reply);
+        return ask<requests::TailAudit>(request->node(), *request, *reply);
     }
 
     grpc::Status OptionList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::OptionListReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_options, *request), *reply);
+        return ask<requests::ListOptions>(request->node(), *request, *reply);
     }
     grpc::Status OptionExplain(grpc::ServerContext*, const v1::PickRequest* request,
                                v1::OptionListReply* reply) override {
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
-        grpc::Status status = ask(std::to_string(summary->self.value()),
-                                  of(&Question::mutable_options, *request), *reply);
+        grpc::Status status =
+            ask<requests::ListOptions>(std::to_string(summary->self.value()), *request, *reply);
         for (v1::Option& each : *reply->mutable_options()) {
             each.clear_value();
             each.clear_held();
@@ -92,14 +83,13 @@ class UpkeepService final : public v1::Upkeep::Service {
 
     grpc::Status ListenerSwitch(grpc::ServerContext*, const v1::SwitchRequest* request,
                                 v1::ListenerListReply* reply) override {
-        grpc::Status status =
-            ask(request->node(), of(&Question::mutable_listener, *request), *reply);
+        grpc::Status status = ask<requests::SwitchListener>(request->node(), *request, *reply);
         const bool none = status.ok() && reply->listeners().empty() && reply->missing().empty();
         return none ? not_found("listener", request->listener()) : status;
     }
     grpc::Status Snapshot(grpc::ServerContext*, const v1::PickRequest* request,
                           v1::SnapshotReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
+        return ask<requests::TakeSnapshot>(request->node(), *request, *reply);
     }
     grpc::Status RebalanceStart(grpc::ServerContext*, const v1::RebalanceRequest* request,
                                 v1::RebalanceReply* reply) override {
@@ -129,25 +119,25 @@ class UpkeepService final : public v1::Upkeep::Service {
     }
     grpc::Status Scrub(grpc::ServerContext*, const v1::ScrubRequest* request,
                        v1::ScrubReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_scrub, *request), *reply);
+        return ask<requests::ScrubFiles>(request->node(), *request, *reply);
     }
 
     grpc::Status MetricList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::MetricListReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_metrics, *request), *reply);
+        return ask<requests::ListMetrics>(request->node(), *request, *reply);
     }
     grpc::Status ThreadList(grpc::ServerContext*, const v1::PickRequest* request,
                             v1::ThreadListReply* reply) override {
-        return ask(request->node(), of(&Question::mutable_threads, *request), *reply);
+        return ask<requests::ListThreads>(request->node(), *request, *reply);
     }
 
     grpc::Status TraceStart(grpc::ServerContext*, const v1::RecordRequest* request,
                             v1::TraceTailReply* reply) override {
-        return ask("", of(&Question::mutable_start_trace, *request), *reply);
+        return ask<requests::StartTrace>("", *request, *reply);
     }
     grpc::Status TraceStop(grpc::ServerContext*, const v1::RecordRequest* request,
                            v1::TraceTailReply* reply) override {
-        grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
+        grpc::Status status = ask<requests::StopTrace>("", *request, *reply);
         join_recording(*reply);
         return status;
     }
@@ -189,28 +179,29 @@ class UpkeepService final : public v1::Upkeep::Service {
     // A run that is under way, or else the last that began. A node that cannot be asked has none
     // under way, since a run needs every node.
     v1::RebalanceReply latest_rebalance(bool stop) const {
-        v1::NodeQuestion question;
-        question.set_rebalance_stop(stop);
         const auto rank = [](const v1::RebalanceReply& run) {
             return std::pair(run.state() == "running", run.started_ms());
         };
         v1::RebalanceReply latest;
         latest.set_state("idle");
-        for (const NodeAnswer& answer : nodes_.ask_all(question)) {
-            v1::RebalanceReply each;
-            if (answer.read(each) && rank(each) > rank(latest)) latest = std::move(each);
+        auto answers = nodes_.ask_all<requests::ReportRebalance>(stop);
+        for (auto& [node, each] : answers.parts) {
+            if (rank(each) > rank(latest)) latest = std::move(each);
         }
         return latest;
     }
 
-    grpc::Status ask(const std::string& node, const v1::NodeQuestion& question,
-                     google::protobuf::Message& reply, Needs needs = Needs::Any) const {
+    template <typename Request>
+    grpc::Status ask(const std::string& node, const typename Request::Question& question,
+                     typename Request::Reply& reply, Needs needs = Needs::Any) const {
         const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, node);
         if (nodes.empty()) return not_found("node", node);
-        const Gathering got = gather_parts(nodes_, nodes, question, reply);
-        if (got.answered > 0 && (needs == Needs::Any || got.failure.ok())) return grpc::Status::OK;
+        const auto got = nodes_.ask<Request>(nodes, question);
+        got.merge_into(reply);
+        if (!got.parts.empty() && (needs == Needs::Any || got.failure.ok()))
+            return grpc::Status::OK;
         if (got.failure.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node is not running"};
         return status_of(got.failure.error());
     }
@@ -219,11 +210,11 @@ class UpkeepService final : public v1::Upkeep::Service {
     grpc::Status set_options(const v1::OptionSetRequest& request, v1::OptionSetReply& reply) const {
         v1::OptionSetRequest trial = request;
         trial.set_dry_run(true);
-        grpc::Status status = ask(request.node(), of(&Question::mutable_set_options, trial), reply,
-                                  Needs::AllThatRun);
+        grpc::Status status =
+            ask<requests::SetOptions>(request.node(), trial, reply, Needs::AllThatRun);
         if (!status.ok() || request.dry_run()) return status;
         reply.Clear();
-        return ask(request.node(), of(&Question::mutable_set_options, request), reply);
+        return ask<requests::SetOptions>(request.node(), request, reply);
     }
 
     grpc::Status issue(const v1::TokenRequest& request, v1::Token& reply) const {

@@ -5,7 +5,6 @@
 #include <map>
 
 #include <grpcpp/support/status.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,6 +15,8 @@
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/history/history_position.h"
+#include "broker/inspect/requests.h"
+#include "proto/base/hash.h"
 
 namespace quorate::broker {
 namespace {
@@ -47,9 +48,8 @@ class HistorySearch {
     // A longer age would bring back what the present one hides, and the search has not seen that.
     [[nodiscard]] Status purge_hidden() const {
         for (const auto& [client_id, cut] : hidden_) {
-            v1::NodeQuestion question = session_question(target_, client_id);
-            *question.mutable_shard()->mutable_purge_history() = cut;
-            const Result<std::string> done = Leaders(target_).ask(question, true);
+            const auto done = Leaders(target_).ask<requests::PurgeRecorded>(
+                shard_of(client_id, target_.layout.shards), cut);
             if (!done.ok() && done.error().code != ErrorCode::NotFound) return done.error();
         }
         return {};
@@ -213,25 +213,24 @@ TenantMentions find_mentions(const AdminTarget& target,
     while (!tenants.empty()) {
         const auto batch = tenants.first(std::min(tenants.size(), kTenantsPerQuestion));
         tenants = tenants.subspan(batch.size());
-        v1::NodeQuestion question;
-        v1::TenantSweepQuestion& asked = *question.mutable_tenant_subscriptions();
+        v1::TenantSweepQuestion asked;
         asked.set_leaving(true);
         for (const mqtt::TenantRecord& each : batch) {
             v1::TenantPutRequest& named = *asked.add_tenants();
             named.set_name(each.name);
             named.set_prefix(each.prefix);
         }
-        for (const NodeAnswer& answer : NodeAsker(target.nodes).ask_all(question)) {
-            v1::TenantSweepPart part;
-            if (const Status read = read_answer(answer.bytes, part); !read.ok()) {
-                found.answered = Error{
-                    ErrorCode::Unavailable,
-                    fmt::format("cannot tell whether the settings of node {} name the tenant: {}",
-                                answer.node.value(), read.error().message)};
-            }
+        const auto answers = NodeAsker(target.nodes).ask_all<requests::SweepTenantLoops>(asked);
+        for (const auto& [node, why] : answers.missing) {
+            found.answered =
+                Error{ErrorCode::Unavailable,
+                      fmt::format("cannot tell whether the settings of node {} name the tenant: {}",
+                                  node.value(), why.message)};
+        }
+        for (const auto& [node, part] : answers.parts) {
             for (const auto& [tenant, holdings] : part.found()) {
                 if (!holdings.leftovers().empty())
-                    found.places[tenant].push_back(mention_text(answer.node, holdings));
+                    found.places[tenant].push_back(mention_text(node, holdings));
             }
         }
     }

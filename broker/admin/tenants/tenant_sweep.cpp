@@ -4,13 +4,13 @@
 #include <utility>
 
 #include <grpcpp/support/status.h>
-#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/inspect/requests.h"
 #include "cluster/meta/features.h"
 #include "proto/base/user_line.h"
 
@@ -27,8 +27,7 @@ class Sweeper {
         : target_(target), sweep_(sweep), found_(found) {}
 
     Status run(std::span<const mqtt::TenantRecord> tenants) {
-        v1::NodeQuestion of_all;
-        v1::TenantSweepQuestion& asked = *of_all.mutable_first_pages()->mutable_tenant_sweep();
+        v1::TenantSweepQuestion asked;
         for (const mqtt::TenantRecord& each : tenants) {
             v1::TenantPutRequest& named = *asked.add_tenants();
             named.set_name(each.name);
@@ -39,18 +38,22 @@ class Sweeper {
         asked.set_grants(sweep_.purpose == Purpose::Search &&
                          std::ranges::all_of(tenants, &mqtt::TenantRecord::removed));
         Leaders leaders(target_);
-        const std::map<ShardId, std::string> first = leaders.first_pages(of_all);
+        leaders.prefetch<requests::SweepTenants>(ShardId(0), asked);
         asked.set_remove(sweep_.purpose == Purpose::Deletion || sweep_.purpose == Purpose::Purge);
-        for (uint32_t shard = 0; shard < target_.layout.shards; ++shard) {
-            v1::TenantSweepPart part;
-            const auto known = first.find(ShardId(shard));
-            const bool whole = known != first.end() && part.ParseFromString(known->second) &&
-                               !part.has_next() && (!asked.remove() || part.found().empty());
-            if (whole) {
-                add(part);
-            } else if (Status swept = sweep_shard(leaders, shard, asked); !swept.ok()) {
-                return swept;
-            }
+        const auto whole = [&asked](const v1::TenantSweepPart& first) {
+            return !first.has_next() && (!asked.remove() || first.found().empty());
+        };
+        for (ShardWalk walk(target_.layout.shards); walk.goes_on();) {
+            if (!sweep_.go_on()) return Error{ErrorCode::Unavailable, "the request was cancelled"};
+            const ShardId shard = walk.part().shard;
+            // A deletion may be repeated too, because nothing new comes under these names.
+            const auto part = leaders.first_page<requests::SweepTenants>(shard, asked, whole);
+            if (!part.ok()) return unanswered(fmt::format("shard {}", shard.value()), part.error());
+            add(*part);
+            // The place is a message here, and stays in the question.
+            asked.clear_from();
+            if (part->has_next()) *asked.mutable_from() = part->next();
+            walk.advance(part->has_next() ? "more" : "");
         }
         return asked.leaving() ? Status() : sweep_nodes(asked);
     }
@@ -61,31 +64,14 @@ class Sweeper {
             add_holdings(holdings, found_[name]);
     }
 
-    Status sweep_shard(Leaders& leaders, uint32_t shard, const v1::TenantSweepQuestion& asked) {
-        v1::NodeQuestion question;
-        question.mutable_shard()->set_shard(shard);
-        v1::TenantSweepQuestion& step = *question.mutable_shard()->mutable_tenant_sweep() = asked;
-        v1::TenantSweepPart part;
-        do {
-            if (!sweep_.go_on()) return Error{ErrorCode::Unavailable, "the request was cancelled"};
-            // A deletion may be repeated too, because nothing new comes under these names.
-            if (const Status read = read_answer(leaders.ask(question, true), part); !read.ok())
-                return unanswered(fmt::format("shard {}", shard), read.error());
-            add(part);
-            *step.mutable_from() = part.next();
-        } while (part.has_next());
-        return {};
-    }
-
     Status sweep_nodes(const v1::TenantSweepQuestion& asked) {
-        v1::NodeQuestion question;
-        *question.mutable_tenant_subscriptions() = asked;
-        for (const NodeAnswer& answer : NodeAsker(target_.nodes).ask_all(question)) {
-            v1::TenantSweepPart part;
-            if (const Status read = read_answer(answer.bytes, part); !read.ok())
-                return unanswered(fmt::format("node {}", answer.node.value()), read.error());
-            add(part);
+        const auto answers = NodeAsker(target_.nodes).ask_all<requests::SweepTenantLoops>(asked);
+        if (!answers.missing.empty()) {
+            const auto& [node, why] = *answers.missing.begin();
+            return unanswered(fmt::format("node {}", node.value()), why);
         }
+        for (const auto& [node, part] : answers.parts)
+            add(part);
         return {};
     }
 

@@ -105,7 +105,7 @@ std::optional<std::string> list_topic_level(const AdminTarget& target,
         if (bytes >= kTreeReplyBytes) break;
     }
     reply.mutable_entries()->DeleteSubrange(filled, reply.entries_size() - filled);
-    query.add_missing([&reply] { return reply.add_missing(); });
+    query.add_missing(*reply.mutable_missing());
     if (!page.more() && static_cast<std::size_t>(filled) == page.entries().size())
         return std::nullopt;
     return reply.entries().rbegin()->name();

@@ -6,12 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
-#include <fmt/format.h>
-
 #include "broker/admin/tree/live_topics.h"
 #include "broker/admin/tree/tree_query.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
@@ -27,14 +24,14 @@ class TopicWatch {
     TopicWatch(const AdminTarget& target, const v1::TopicWatchRequest& request)
         : target_(target), nodes_(target.nodes) {
         std::random_device random;
-        question_.mutable_topic_tail()->set_id(uint64_t{random()} << 32U | random());
-        question_.mutable_topic_tail()->set_prefix(request.prefix());
-        question_.mutable_topic_tail()->set_exact(request.exact());
-        question_.mutable_topic_tail()->set_may_sample(request.may_sample());
+        question_.set_id(uint64_t{random()} << 32U | random());
+        question_.set_prefix(request.prefix());
+        question_.set_exact(request.exact());
+        question_.set_may_sample(request.may_sample());
     }
     ~TopicWatch() {
-        question_.mutable_topic_tail()->set_end(true);
-        (void)nodes_.ask_all(question_);
+        question_.set_end(true);
+        (void)nodes_.ask_all<requests::TailTopics>(question_);
     }
     TopicWatch(const TopicWatch&) = delete;
     TopicWatch& operator=(const TopicWatch&) = delete;
@@ -43,20 +40,15 @@ class TopicWatch {
     Status poll(v1::TopicWatchReply& reply) {
         Status status;
         const auto before = std::ssize(waiting_);
-        for (const NodeAnswer& answer : nodes_.ask_all(question_)) {
-            v1::TopicTailPart part;
-            if (!answer.read(part)) {
-                if (!answer.bytes.ok() && answer.bytes.error().code == ErrorCode::LimitExceeded)
-                    status = answer.bytes.error();
-                v1::MissingPart& missing = *reply.add_missing();
-                missing.set_part(fmt::format("node-{}", answer.node.value()));
-                missing.set_why(answer.bytes.ok() ? "invalid response"
-                                                  : answer.bytes.error().message);
-                silent_.insert(answer.node);
-                continue;
-            }
+        auto answers = nodes_.ask_all<requests::TailTopics>(question_);
+        answers.name_missing(*reply.mutable_missing());
+        for (const auto& [node, why] : answers.missing) {
+            if (why.code == ErrorCode::LimitExceeded) status = why;
+            silent_.insert(node);
+        }
+        for (auto& [node, part] : answers.parts) {
             // An answer that got lost may have had a birth.
-            if (silent_.erase(answer.node) > 0) waiting_.emplace_back().set_gap(true);
+            if (silent_.erase(node) > 0) waiting_.emplace_back().set_gap(true);
             for (v1::TopicMessage& message : *part.mutable_messages())
                 waiting_.push_back(std::move(message));
             reply.set_dropped(reply.dropped() + part.dropped());
@@ -97,7 +89,7 @@ class TopicWatch {
         if (wanted.empty()) return;
         TreeQuery query(target_, kCertificatePatience);
         query.load_births(wanted, live_.births());
-        query.add_missing([&reply] { return reply.add_missing(); });
+        query.add_missing(*reply.mutable_missing());
         // A certificate may be of a later birth than these messages. Then a tail has that birth.
         if (std::exchange(may_poll_again_, false))
             poll(reply).ignore_because("the next poll reports it");
@@ -108,7 +100,7 @@ class TopicWatch {
 
     const AdminTarget& target_;
     const NodeAsker nodes_;
-    v1::NodeQuestion question_;
+    v1::TopicTailQuestion question_;
     std::vector<v1::TopicMessage> waiting_;
     std::set<NodeId> silent_;
     bool may_poll_again_ = false;  // once for each decode(), so that it ends

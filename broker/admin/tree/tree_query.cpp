@@ -5,20 +5,18 @@
 #include <utility>
 #include <vector>
 
-#include <quorate/v1/inspect.pb.h>
-
 #include <fmt/format.h>
 
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/shard_walk.h"
 #include "broker/admin/tree/search.h"
+#include "broker/inspect/requests.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr std::chrono::milliseconds kAskAgainAfter{50};
 constexpr std::size_t kQuestionBytesMax = 256U << 10U;
-constexpr const char* kShardWithoutLeader =
-    "the shard has no confirmed leader; it may have lost its quorum (see "
-    "docs/disaster-recovery.md)";
 
 }  // namespace
 
@@ -43,40 +41,33 @@ std::map<uint32_t, NodeId> TreeQuery::leaders_of(const std::set<uint32_t>& shard
     const auto summary = target_.membership.summary();
     if (!summary.ok()) return out;
     for (const uint32_t shard : shards) {
-        const auto found = std::ranges::find(summary->groups, cluster::group_of(ShardId(shard)),
-                                             &cluster::GroupSummary::group);
-        if (found != summary->groups.end() && found->leader != NodeId()) out[shard] = found->leader;
+        const cluster::GroupSummary* found = group_of_shard(*summary, ShardId(shard));
+        if (found != nullptr && found->leader != NodeId()) out[shard] = found->leader;
     }
     return out;
 }
 
-template <typename Reply>
-void TreeQuery::ask(std::set<uint32_t> shards,
-                    const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
-                    const std::function<void(Reply&)>& take) {
+template <typename Request>
+void TreeQuery::ask(std::set<uint32_t> shards, const auto& make, const auto& take) {
     std::erase_if(shards, [this](uint32_t shard) { return missing_.contains(shard); });
     while (!shards.empty()) {
         std::map<uint32_t, NodeId> leaders = leaders_of(shards);
         std::set<NodeId> asked;
         for (const auto& [shard, node] : leaders)
             asked.insert(node);
-        std::map<NodeId, std::string> failed;
-        for (const NodeAnswer& answer : nodes_.ask({asked.begin(), asked.end()}, make(shards))) {
-            Reply part;
-            if (!answer.bytes.ok()) {
-                failed[answer.node] = answer.bytes.error().message;
-            } else if (answer.read(part)) {
-                for (const uint32_t shard : part.shards())
-                    shards.erase(shard);
-                take(part);
-            }
+        auto answers = nodes_.ask<Request>(std::vector(asked.begin(), asked.end()), make(shards));
+        for (auto& [node, part] : answers.parts) {
+            for (const uint32_t shard : part.shards())
+                shards.erase(shard);
+            take(part);
         }
         if (std::chrono::steady_clock::now() >= deadline_) {
             for (const uint32_t shard : shards) {
                 const NodeId leader = leaders[shard];
-                missing_[shard] = failed.contains(leader)
-                                      ? fmt::format("node {}: {}", leader.value(), failed[leader])
-                                      : kShardWithoutLeader;
+                missing_[shard] = answers.missing.contains(leader)
+                                      ? fmt::format("node {}: {}", leader.value(),
+                                                    answers.missing[leader].message)
+                                      : kNoConfirmedLeader;
             }
             return;
         }
@@ -87,17 +78,16 @@ void TreeQuery::ask(std::set<uint32_t> shards,
 LevelPage TreeQuery::level(const std::string& prefix, const std::optional<std::string>& after,
                            uint32_t limit) {
     const auto make = [&](const std::set<uint32_t>& shards) {
-        v1::NodeQuestion question;
-        v1::TopicLevelQuestion& asked = *question.mutable_topic_level();
+        v1::TopicLevelQuestion asked;
         asked.mutable_shards()->Add(shards.begin(), shards.end());
         asked.set_prefix(prefix);
         asked.set_resumes(after.has_value());
         asked.set_after(after.value_or(""));
         asked.set_limit(limit);
-        return question;
+        return asked;
     };
     LevelPage page(limit);
-    ask<v1::TreePart>(all_shards(), make, [&page](const v1::TreePart& part) {
+    ask<requests::ListTopicLevel>(all_shards(), make, [&page](const v1::TreePart& part) {
         for (const v1::TreePart::Level& each : part.levels())
             page.add(each.name(),
                      {each.has_children(), each.retained_bytes(), each.certificate_bytes()});
@@ -109,14 +99,14 @@ LevelPage TreeQuery::level(const std::string& prefix, const std::optional<std::s
 std::optional<std::string> TreeQuery::search(const v1::TopicSearchRequest& request,
                                              v1::TopicSearchReply& reply) {
     const auto make = [&request](const std::set<uint32_t>& shards) {
-        v1::NodeQuestion question;
-        *question.mutable_topic_search()->mutable_request() = request;
-        question.mutable_topic_search()->mutable_shards()->Add(shards.begin(), shards.end());
+        v1::TopicSearchQuestion question;
+        *question.mutable_request() = request;
+        question.mutable_shards()->Add(shards.begin(), shards.end());
         return question;
     };
     TopicSearchPage page(request.limit());
     std::map<std::string, v1::Retained> found;
-    ask<v1::TopicSearchPart>(all_shards(), make, [&](const v1::TopicSearchPart& part) {
+    ask<requests::SearchTopics>(all_shards(), make, [&](const v1::TopicSearchPart& part) {
         for (const v1::Retained& each : part.retained()) {
             page.add(each.topic(), {});
             found[each.topic()] = each;
@@ -141,18 +131,18 @@ void TreeQuery::read(std::set<std::string> topics, bool payloads, const Take& ta
             batch.emplace(std::move(topic), shard);
         }
         const auto make = [&](const std::set<uint32_t>& shards) {
-            v1::NodeQuestion question;
-            question.mutable_retained_values()->set_payloads(payloads);
+            v1::RetainedValuesQuestion question;
+            question.set_payloads(payloads);
             for (const auto& [topic, shard] : batch) {
                 if (!shards.contains(shard)) continue;
-                auto& added = *question.mutable_retained_values()->add_topics();
+                auto& added = *question.add_topics();
                 added.set_shard(shard);
                 added.set_name(topic);
                 added.set_whole(sparkplug_topic(topic).has_value());
             }
             return question;
         };
-        ask<v1::TreePart>(std::move(all), make, [&](v1::TreePart& part) {
+        ask<requests::ReadRetainedValues>(std::move(all), make, [&](v1::TreePart& part) {
             for (v1::TopicMessage& message : *part.mutable_messages())
                 take(message);
             topics.insert(part.unread().begin(), part.unread().end());
@@ -176,12 +166,9 @@ void TreeQuery::load_births(const std::set<std::string>& topics, Births& births)
     }
 }
 
-void TreeQuery::add_missing(const std::function<v1::MissingPart*()>& add) const {
-    for (const auto& [shard, why] : missing_) {
-        v1::MissingPart& part = *add();
-        part.set_part(fmt::format("shard-{}", shard));
-        part.set_why(why);
-    }
+void TreeQuery::add_missing(MissingParts& out) const {
+    for (const auto& [shard, why] : missing_)
+        ListPart{ShardId(shard)}.name_missing(why, out);
 }
 
 }  // namespace quorate::broker

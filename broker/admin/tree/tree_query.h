@@ -16,7 +16,6 @@
 #include "broker/admin/tree/values.h"
 
 namespace quorate::v1 {
-class MissingPart;
 class TopicSearchReply;
 class TopicSearchRequest;
 }  // namespace quorate::v1
@@ -41,14 +40,12 @@ class TreeQuery {
     void read(std::set<std::string> topics, bool payloads, const Take& take);
     // Puts these births into `births`, from their certificates.
     void load_births(const std::set<std::string>& topics, Births& births);
-    void add_missing(const std::function<v1::MissingPart*()>& add) const;
+    void add_missing(MissingParts& out) const;
 
   private:
     // `make` gives the question for the shards that have not answered yet.
-    template <typename Reply>
-    void ask(std::set<uint32_t> shards,
-             const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
-             const std::function<void(Reply&)>& take);
+    template <typename Request>
+    void ask(std::set<uint32_t> shards, const auto& make, const auto& take);
     [[nodiscard]] std::set<uint32_t> all_shards() const;
     [[nodiscard]] std::map<uint32_t, NodeId> leaders_of(const std::set<uint32_t>& shards) const;
     [[nodiscard]] uint32_t shard_of_name(const std::string& topic) const;

@@ -6,7 +6,6 @@
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/diagnostics.grpc.pb.h>
-#include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.pb.h>
 
 #include "broker/admin/admin_server.h"
@@ -17,6 +16,7 @@
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/admin_types/quotes.h"
 #include "broker/frontend/denied_clients.h"
+#include "broker/inspect/requests.h"
 #include "tests/unit/admin/fake_target.h"
 #include "tests/unit/catch.h"
 
@@ -68,7 +68,8 @@ struct Scene {
     [[nodiscard]] v1::OverviewReply reply() const {
         OverviewInput asked = input;
         for (uint32_t id = 1; id <= parts.size(); ++id)
-            asked.answers.push_back({NodeId(id), parts[id - 1].SerializeAsString()});
+            if (!input.answers.missing.contains(NodeId(id)))
+                asked.answers.parts[NodeId(id)] = parts[id - 1];
         v1::OverviewReply out;
         make_overview(asked, out);
         return out;
@@ -142,7 +143,7 @@ TEST_CASE("the others carry a failed node's load only if its share fits into eac
     describe_problem(ProblemKind::ListenerFull, "", "", *scene.parts[1].add_problems());
     scene.parts[1].mutable_problems(0)->set_node(2);
     CHECK(codes_of(scene.reply()) == Codes{"listener_full"});
-    scene.input.answers.push_back({NodeId(3), Error{ErrorCode::Unavailable, "late"}});
+    scene.input.answers.lose(NodeId(3), {ErrorCode::Unavailable, "late"});
     CHECK(scene.reply().failover().text().ends_with("n3 did not answer."));
     scene.stop(3);
     CHECK(scene.reply().failover().verdict() == "no");
@@ -251,15 +252,18 @@ TEST_CASE("a healthy cluster has no problem, and its figures add up", "[overview
 }
 
 TEST_CASE("a late report of details is bridged for a while, and then a problem", "[overview]") {
-    RecentAnswers recent;
-    const RecentAnswers::Time start;
+    RecentAnswers<std::string> recent;
+    const std::chrono::steady_clock::time_point start;
     const auto late = [&](std::chrono::seconds after) {
-        return recent.complete({{NodeId(2), Error{ErrorCode::Unavailable, "late"}}}, start + after);
+        Answers<std::string> none;
+        none.lose(NodeId(2), {ErrorCode::Unavailable, "late"});
+        return recent.complete(none, start + after);
     };
-    CHECK_FALSE(late(0s).front().bytes.ok());
-    CHECK(recent.complete({{NodeId(2), std::string("retrying")}}, start).front().bytes.ok());
-    CHECK(late(14s).front().bytes.value() == "retrying");
-    CHECK_FALSE(late(15s).front().bytes.ok());
+    CHECK(late(0s).parts.empty());
+    CHECK(recent.complete({{}, {{NodeId(2), "retrying"}}}, start).parts.size() == 1);
+    CHECK(late(14s).parts.at(NodeId(2)) == "retrying");
+    CHECK(late(14s).missing.empty());
+    CHECK(late(15s).parts.empty());
 
     Scene scene(3);
     scene.input.without_details.insert(NodeId(2));
@@ -348,9 +352,9 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
     FakeTarget fake;
     fake.cluster_summary = scene.input.summary;
     fake.nodes.ask = [&](NodeId node, const std::string& bytes, const cluster::BrokerReply& to) {
-        v1::NodeQuestion question;
-        if (node == NodeId(5) || !question.ParseFromString(bytes)) return;
-        if (question.has_overview()) return to(scene.parts[node.value() - 1].SerializeAsString());
+        if (node == NodeId(5)) return;
+        if (bytes == cluster::encode_request<requests::ReportOverview>({}))
+            return to(scene.parts[node.value() - 1].SerializeAsString());
         ++asked_for_replicas;
         v1::ReplicaListReply list;
         list.add_replicas()->set_group_id(2);
@@ -380,9 +384,10 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
 
 TEST_CASE("refusing, silent and garbling nodes are missing, but not down", "[overview]") {
     Scene scene(5);
-    scene.input.answers = {{NodeId(2), Error{ErrorCode::InvalidArgument, "invalid request"}},
-                           {NodeId(3), Error{ErrorCode::Unavailable, "the request timed out"}},
-                           {NodeId(4), std::string("\xff")}};
+    scene.input.answers.lose(NodeId(2), {ErrorCode::InvalidArgument, "invalid request"});
+    scene.input.answers.lose(NodeId(3), {ErrorCode::Unavailable, "the request timed out"});
+    scene.input.answers.lose(NodeId(4),
+                             cluster::decode_reply<v1::OverviewPart>(std::string("\xff")).error());
     scene.parts[4].mutable_node()->set_version("1.1.0");
     const v1::OverviewReply reply = scene.reply();
     CHECK(codes_of(reply) ==

@@ -16,12 +16,10 @@ struct SweptShards {
     std::function<Status(const std::string& topic, bool dry_run)> fault;
     bool hurried = false;
 
-    Result<std::string> answer(const v1::ShardQuestion& question, bool harmless) {
-        const v1::RemoveMatchingRequest& asked = question.remove_matching();
-        CHECK(harmless == asked.dry_run());
-        std::set<std::string>& held = topics.at(question.shard());
+    Result<v1::RemoveMatchingReply> answer(ShardId shard, const v1::RemoveMatchingRequest& asked) {
+        std::set<std::string>& held = topics.at(shard.value());
         const auto found = held.upper_bound(asked.after());
-        if (found == held.end()) return std::string();
+        if (found == held.end()) return v1::RemoveMatchingReply();
         if (const Status failed = fault ? fault(*found, asked.dry_run()) : Status(); !failed.ok())
             return failed.error();
         v1::RemoveMatchingReply step;
@@ -29,7 +27,7 @@ struct SweptShards {
         step.add_examples(*found);
         step.set_next(*found);
         if (!asked.dry_run()) held.erase(found);
-        return step.SerializeAsString();
+        return step;
     }
 
     Result<v1::RemoveMatchingReply> sweep(bool dry_run, const std::string& after = "",
@@ -38,9 +36,7 @@ struct SweptShards {
         request.set_filter(filter);
         request.set_dry_run(dry_run);
         request.set_after(after);
-        const auto ask = [this](const v1::NodeQuestion& question, bool harmless) {
-            return answer(question.shard(), harmless);
-        };
+        const auto ask = std::bind_front(&SweptShards::answer, this);
         v1::RemoveMatchingReply reply;
         const Status done = sweep_retained({3, ask, [this] { return !hurried; }}, request, reply);
         if (!done.ok()) return done.error();

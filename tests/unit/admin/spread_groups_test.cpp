@@ -31,16 +31,17 @@ v1::SharedQueue shared_row(const std::string& group, uint32_t members, uint64_t 
 struct ShardsWithParts {
     std::map<uint32_t, std::vector<v1::SharedQueue>> parts;
     int questions = 0;
-    SpreadQueues spread{[this](ShardId shard, const std::string& after) -> Result<std::string> {
-        ++questions;
-        const auto found = parts.find(shard.value());
-        if (found == parts.end()) return Error{ErrorCode::NotLeader, "no leader"};
-        v1::SharedQueueListReply page;
-        const std::size_t at = after.empty() ? 0 : std::stoul(after);
-        if (at < found->second.size()) *page.add_groups() = found->second[at];
-        if (at + 1 < found->second.size()) page.set_next(std::to_string(at + 1));
-        return page.SerializeAsString();
-    }};
+    SpreadQueues spread{
+        [this](ShardId shard, const std::string& after) -> Result<v1::SharedQueueListReply> {
+            ++questions;
+            const auto found = parts.find(shard.value());
+            if (found == parts.end()) return Error{ErrorCode::NotLeader, "no leader"};
+            v1::SharedQueueListReply page;
+            const std::size_t at = after.empty() ? 0 : std::stoul(after);
+            if (at < found->second.size()) *page.add_groups() = found->second[at];
+            if (at + 1 < found->second.size()) page.set_next(std::to_string(at + 1));
+            return page;
+        }};
 
     v1::SharedQueueListReply listed(const std::vector<v1::SharedQueue>& homes,
                                     uint64_t queued_min = 0) {

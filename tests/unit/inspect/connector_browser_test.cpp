@@ -68,14 +68,10 @@ struct BrowsingNode {
         question.set_from(script);
         question.set_cancel(cancel);
         if (!script.empty()) question.set_text("connectors: {press: {scripted: {}}}");
-        const auto answer = std::make_shared<std::promise<Result<std::string>>>();
+        const auto answer = std::make_shared<std::promise<Result<v1::ConnectorBrowsePart>>>();
         auto answered = answer->get_future();
-        browser.ask(question, [answer](const Result<std::string>& got) { answer->set_value(got); });
-        const Result<std::string> bytes = answered.get();
-        if (!bytes.ok()) return bytes.error();
-        v1::ConnectorBrowsePart part;
-        REQUIRE(part.ParseFromString(*bytes));
-        return part;
+        browser.ask(question, [answer](const auto& got) { answer->set_value(got); });
+        return answered.get();
     }
     v1::ConnectorBrowsePart finish(uint64_t id, const std::string& script) {
         auto part = ask(id, script);
@@ -92,12 +88,6 @@ struct BrowsingNode {
     ConnectorBrowser browser;
 };
 
-v1::ConnectorBrowseReply listing_in(const v1::ConnectorBrowsePart& part) {
-    v1::ConnectorBrowseReply reply;
-    REQUIRE(reply.ParseFromString(part.reply()));
-    return reply;
-}
-
 v1::ConnectorBrowseReply reply_with_points(const std::string& node, int count = 1) {
     Listing listing(0ms);
     for (int i = 0; i < count; ++i)
@@ -109,10 +99,10 @@ v1::ConnectorBrowseReply reply_with_points(const std::string& node, int count = 
 
 TEST_CASE("a listing is fetched once, and keeps its entries if the far side fails", "[inspect]") {
     BrowsingNode node;
-    CHECK(listing_in(node.finish(1, "list")).entries(0).address() == "oven");
+    CHECK(node.finish(1, "list").reply().entries(0).address() == "oven");
     CHECK_FALSE(node.ask(1).ok());
     CHECK(node.finish(2, "fail").failure() == "refused ?");
-    const v1::ConnectorBrowseReply partial = listing_in(node.finish(3, "list, fail"));
+    const v1::ConnectorBrowseReply partial = node.finish(3, "list, fail").reply();
     CHECK(partial.entries_size() == 1);
     CHECK(partial.incomplete() == "refused ?");
 }
@@ -143,7 +133,7 @@ TEST_CASE("a job that nobody asks for is interrupted and forgotten", "[inspect]"
 TEST_CASE("a driver that overruns its time is interrupted, and its entries stay", "[inspect]") {
     BrowsingNode node({1ms, 1h, 5ms});
     CHECK(node.finish(1, "hang").failure() == "the press did not answer within 30 s");
-    const v1::ConnectorBrowseReply partial = listing_in(node.finish(2, "list, hang"));
+    const v1::ConnectorBrowseReply partial = node.finish(2, "list, hang").reply();
     CHECK(partial.entries_size() == 1);
     CHECK(partial.incomplete() == "the press did not answer within 30 s");
 }

@@ -38,14 +38,14 @@ struct ModelQueue {
         const uint64_t below = std::min(count, (std::max<uint64_t>(before, 1) - 1) / stride);
         return below == 0 ? before : (below - std::min<uint64_t>(below, most) + 1) * stride;
     }
-    Result<std::string> answer(const v1::QueueQuestion& question, v1::QueuePart part = {}) {
+    Result<v1::QueuePart> answer(const v1::QueueQuestion& question, v1::QueuePart part = {}) {
         const QueueSource source{count * stride + 1, std::bind_front(&ModelQueue::read, this),
                                  std::bind_front(&ModelQueue::page_before, this)};
         const uint64_t before = reads;
         if (const Status status = read_queue_page(source, question, part); !status.ok())
             return status.error();
         if (reads - before > kQueueStepMessages) FAIL("a step has read too much");
-        return part.SerializeAsString();
+        return part;
     }
 };
 
@@ -82,8 +82,8 @@ std::vector<uint64_t> all_numbers(const QueueBrowser::Ask& ask, v1::ListRequest 
 }
 
 QueueBrowser::Ask ask_of(ModelQueue& queue) {
-    return [&queue](NodeId, const v1::NodeQuestion& question) {
-        return queue.answer(question.shard().browse());
+    return [&queue](const ListPart&, const v1::QueueQuestion& question) {
+        return queue.answer(question);
     };
 }
 
@@ -140,13 +140,14 @@ TEST_CASE("a spread group is listed part after part, and a silent part is named"
         if (shard != home.value()) parts.push_back(shard);
     }
     ModelQueue queue{2};
-    const auto ask = [&](NodeId, const v1::NodeQuestion& question) -> Result<std::string> {
-        const uint32_t shard = question.shard().shard();
+    const auto ask = [&](const ListPart& asked,
+                         const v1::QueueQuestion& question) -> Result<v1::QueuePart> {
+        const uint32_t shard = asked.shard.value();
         if (shard == parts[0]) return Error{ErrorCode::Unavailable, "silent"};
         if (shard == parts[2]) return Error{ErrorCode::NotFound, "ended"};
         v1::QueuePart part;
         if (shard == home.value()) part.mutable_parts()->Add(parts.begin(), parts.end());
-        return queue.answer(question.shard().browse(), part);
+        return queue.answer(question, part);
     };
     v1::ListRequest request;
     request.set_group("$share/g/t");
