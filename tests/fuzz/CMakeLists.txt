@@ -35,7 +35,7 @@ endfunction()
 quorate_fuzzers(quorate_proto admin_text audit backup envelope mqtt_packet mqtt_property
     mqtt_topic origin sparkplug_payload text_file)
 quorate_fuzzers(quorate_cluster fragment group group_peers link node parcel raft shard
-    storage_records)
+    node_request storage_records)
 quorate_fuzzers(quorate_config config ctl_duration mosquitto_conf yaml_document)
 # With the library instead, CI would compile all of quoratectl under ASan for these files.
 quorate_fuzzer_sources(ctl_duration_fuzz ../../broker/ctl/durations.cpp)
