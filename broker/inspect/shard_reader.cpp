@@ -7,6 +7,7 @@
 // last.
 #include <algorithm>
 #include <charconv>
+#include <functional>
 
 #include <fmt/format.h>
 
@@ -29,6 +30,8 @@ using cluster::ShardLook;
 using cluster::ShardRunner;
 
 constexpr uint32_t kPageEntries = 500;
+constexpr uint32_t kSliceSessionsMin = 16;
+constexpr std::chrono::milliseconds kLoopPageWithin{100};
 constexpr std::size_t kPageBytes = 512U << 10;
 constexpr std::size_t kReadBytes = 4U << 20;  // of payloads, which a worker reads for one page
 
@@ -38,6 +41,7 @@ class Room {
     explicit Room(const v1::ListRequest& request)
         : entries_(request.limit() == 0 ? kPageEntries : std::min(request.limit(), kPageEntries)) {}
 
+    [[nodiscard]] uint32_t entries() const { return entries_; }
     // False: that was the last.
     [[nodiscard]] bool take(const google::protobuf::Message& entry) {
         bytes_ += entry.ByteSizeLong();
@@ -103,34 +107,62 @@ void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out
     set_session_flow(cluster::look_at_session(shard, session), out);
 }
 
-// Of a page's worth of sessions those that are asked for; `next` is where to go on behind them.
-std::vector<SessionView> sessions_from(const ShardRunner& shard, const v1::ListRequest& request,
-                                       const Place& from, std::string& next) {
-    const SessionId before(std::max<uint64_t>(from.number, 1) - 1);
-    std::vector<SessionView> out = shard.state().sessions(before, kPageEntries);
-    if (out.size() == kPageEntries) next = std::to_string(out.back().id.value() + 1);
+// The next `max` sessions above `after`; with a topic, only those that the index names for it.
+// Answers the last one that it has looked at, or 0 if no more follow.
+SessionId next_sessions(const cluster::ShardState& state, const std::string& topic, SessionId after,
+                        uint32_t max, std::vector<SessionView>& out) {
+    if (topic.empty()) {
+        out = state.sessions(after, max);
+        return out.size() == max ? out.back().id : SessionId();
+    }
+    out.clear();
+    const std::vector<SessionId> ids = state.matching_sessions(topic, after, max);
+    for (const SessionId id : ids) {
+        if (auto session = state.session(id)) out.push_back(std::move(*session));
+    }
+    return ids.size() == max ? ids.back() : SessionId();
+}
+
+// Visits the sessions that are asked for, until `visit` answers false or kPageEntries have been
+// looked at. In the second case it answers where to go on. It copies as many at a time as the
+// request has room for, so that a small page costs little.
+std::string visit_sessions(const ShardRunner& shard, const v1::ListRequest& request,
+                           const std::string& topic, const Place& from,
+                           const std::function<bool(const SessionView&)>& visit) {
+    const uint32_t slice = std::max(Room(request).entries(), kSliceSessionsMin);
     const std::chrono::seconds away_min(request.away_seconds_min());
-    std::erase_if(out, [&](const SessionView& each) {
-        return !fits(request.client_id(), each.client_id) || !fits(request.user(), each.identity) ||
-               each.queued < request.queued_min() || (request.away() && each.connection) ||
-               cluster::time_away(each, shard.time()) < away_min;
-    });
-    return out;
+    SessionId after(std::max<uint64_t>(from.number, 1) - 1);
+    std::vector<SessionView> sessions;
+    for (uint32_t seen = 0; seen < kPageEntries; seen += slice) {
+        after = next_sessions(shard.state(), topic, after, slice, sessions);
+        for (const SessionView& each : sessions) {
+            const bool wanted =
+                fits(request.client_id(), each.client_id) && fits(request.user(), each.identity) &&
+                each.queued >= request.queued_min() && !(request.away() && each.connection) &&
+                cluster::time_away(each, shard.time()) >= away_min;
+            if (wanted && !visit(each)) return "";
+        }
+        if (after == SessionId()) return "";
+    }
+    return std::to_string(after.value() + 1);
 }
 
 Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::SessionListReply& out) {
     const auto from = place_of(request.after());
     if (!from.ok()) return from.error();
     Room room(request);
-    for (const SessionView& session : sessions_from(shard, request, *from, *out.mutable_next())) {
-        v1::Session& added = *out.add_sessions();
-        fill(shard, session, added);
-        // Scripts compare plain lists, which a new running clock would make differ every second.
-        if (!request.away() && request.away_seconds_min() == 0) added.clear_away_seconds();
-        if (room.take(added)) continue;
-        out.set_next(std::to_string(session.id.value() + 1));
-        break;
-    }
+    const std::string next =
+        visit_sessions(shard, request, "", *from, [&](const SessionView& session) {
+            v1::Session& added = *out.add_sessions();
+            fill(shard, session, added);
+            // Scripts compare plain lists, which a new running clock would make differ every
+            // second.
+            if (!request.away() && request.away_seconds_min() == 0) added.clear_away_seconds();
+            if (room.take(added)) return true;
+            out.set_next(std::to_string(session.id.value() + 1));
+            return false;
+        });
+    if (!next.empty()) out.set_next(next);
     return {};
 }
 
@@ -158,10 +190,10 @@ struct GroupListRequest {
 // A place is the name of the last group that was looked at.
 Status read(const ShardRunner& shard, const GroupListRequest& request,
             v1::SharedQueueListReply& out) {
-    const std::vector<std::string> names = shard.state().groups();  // sorted
+    const std::vector<std::string> names = shard.state().groups(request.list.after(), kPageEntries);
+    if (names.size() == kPageEntries) out.set_next(names.back());
     Room room(request.list);
-    for (auto name = std::ranges::upper_bound(names, request.list.after()); name != names.end();
-         ++name) {
+    for (auto name = names.begin(); name != names.end(); ++name) {
         const std::string& tenant = request.list.tenant();
         if (!tenant.empty() && mqtt::tenant_of_share_name(*name) != tenant) continue;
         const auto queue = shard.state().group_queue(*name);
@@ -230,18 +262,20 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request,
     const auto from = place_of(request.after());
     if (!from.ok()) return from.error();
     SubscriptionPage page{request, *from, out};
-    for (const SessionView& session : sessions_from(shard, request, *from, *out.mutable_next())) {
-        v1::Client client;
-        client.set_client_id(session.client_id);
-        client.set_node(node_number(session));
-        client.set_durable(true);
-        for (const cluster::SubscriptionView& each : shard.state().subscriptions(session.id)) {
-            v1::ClientSubscription& added = *client.add_subscribed();
-            added.set_filter(std::string(each.filter));
-            added.set_qos(static_cast<uint32_t>(each.qos));
-        }
-        if (!page.add(session.id.value(), std::move(client))) break;
-    }
+    const std::string next =
+        visit_sessions(shard, request, request.topic(), *from, [&](const SessionView& session) {
+            v1::Client client;
+            client.set_client_id(session.client_id);
+            client.set_node(node_number(session));
+            client.set_durable(true);
+            for (const cluster::SubscriptionView& each : shard.state().subscriptions(session.id)) {
+                v1::ClientSubscription& added = *client.add_subscribed();
+                added.set_filter(std::string(each.filter));
+                added.set_qos(static_cast<uint32_t>(each.qos));
+            }
+            return page.add(session.id.value(), std::move(client));
+        });
+    if (!next.empty()) out.set_next(next);
     return {};
 }
 
@@ -271,6 +305,37 @@ Status read(const ShardRunner& shard, const std::string& topic, v1::RetainedGetR
         describe_message(retained.message, *out.mutable_retained());
         copy_content(retained.message, out);
     });
+}
+
+// One turn of one loop. The number of a place has the loop in its upper half, the slot in its
+// lower.
+Result<v1::SubscriptionListReply> loop_subscriptions(const InspectedNode& node,
+                                                     const v1::ListRequest& request,
+                                                     const Place& from) {
+    const uint64_t at = from.number >> 32U;
+    if (at >= node.loops.size()) return v1::SubscriptionListReply();
+    FrontEnd& loop = *node.loops[at];
+    const bool last = at + 1 == node.loops.size();
+    auto answer =
+        on_loop(loop, Inspector::kWithin, [&loop, at, last, self = node.id, request, from] {
+            v1::SubscriptionListReply out;
+            SubscriptionPage page{request, from, out};
+            v1::ClientFilter only;
+            only.set_client_id(request.client_id());
+            only.set_user(request.user());
+            const auto add = [&](uint32_t slot, v1::Client& client) {
+                client.set_node(self.value());
+                return page.add(at << 32U | slot, std::move(client));
+            };
+            const uint32_t slot =
+                ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
+            if (out.next().empty() && (slot != 0 || !last)) {
+                out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
+            }
+            return out;
+        });
+    if (!answer) return loop_is_busy();
+    return std::move(*answer);
 }
 
 template <typename Reply>
@@ -398,36 +463,20 @@ Result<v1::RemoveMatchingReply> requests::DeleteMatching::answer(const Inspected
 }
 
 // Those of sessions that end with their connection.
-// The number of a place has the loop in its upper half, the slot in its lower.
+
 Result<v1::SubscriptionListReply> requests::ListLoopSubscriptions::answer(InspectedNode& node,
                                                                           const Question& request) {
-    const std::vector<FrontEnd*>& loops = node.loops;
-    const auto place = place_of(request.after());
-    if (!place.ok()) return place.error();
-    const uint64_t at = place->number >> 32U;
-    if (at >= loops.size()) return Reply();
-    FrontEnd& loop = *loops[at];
-    const bool last = at + 1 == loops.size();
-    auto answer = on_loop(
-        loop, Inspector::kWithin, [&loop, at, last, self = node.id, request, from = *place] {
-            v1::SubscriptionListReply out;
-            SubscriptionPage page{request, from, out};
-            v1::ClientFilter only;
-            only.set_client_id(request.client_id());
-            only.set_user(request.user());
-            const auto add = [&](uint32_t slot, v1::Client& client) {
-                client.set_node(self.value());
-                return page.add(at << 32U | slot, std::move(client));
-            };
-            const uint32_t slot =
-                ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
-            if (out.next().empty() && (slot != 0 || !last)) {
-                out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
-            }
-            return out;
-        });
-    if (!answer) return loop_is_busy();
-    return std::move(*answer);
+    auto place = place_of(request.after());
+    const auto until = std::chrono::steady_clock::now() + kLoopPageWithin;
+    // Turns that find nothing are not worth a question each.
+    while (place.ok()) {
+        auto page = loop_subscriptions(node, request, *place);
+        if (!page.ok() || !page->subscriptions().empty() || page->next().empty() ||
+            std::chrono::steady_clock::now() >= until)
+            return page;
+        place = place_of(page->next());
+    }
+    return place.error();
 }
 
 }  // namespace quorate::broker

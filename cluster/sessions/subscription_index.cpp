@@ -1,6 +1,7 @@
 #include "cluster/sessions/subscription_index.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cluster/mutants.h"
 #include "cluster/topics/destination.h"
@@ -229,6 +230,31 @@ void SubscriptionIndex::match(std::string_view topic, std::vector<Hit>& out) con
                          return std::pair(a.subscription.copy_key(), a.subscription.id) <
                                 std::pair(b.subscription.copy_key(), b.subscription.id);
                      });
+}
+
+std::vector<SessionId> SubscriptionIndex::matching_sessions(std::string_view topic, SessionId after,
+                                                            std::size_t max) const {
+    std::set<SessionId> found;
+    // False: no later session of the same filter belongs among the first.
+    const auto add = [&](SessionId session) {
+        found.insert(session);
+        return found.size() <= max || found.extract(std::prev(found.end())).value() != session;
+    };
+    tree_.match(topic, [&](const FilterEntry& entry) {
+        auto at = entry.subscribers.upper_bound(after);
+        while (at != entry.subscribers.end() && add(at->session->id))
+            ++at;
+    });
+    for (auto group = shared_.begin(); group != shared_.end();) {
+        const std::string& filter = group->first.filter;
+        group = shared_.upper_bound({filter, SessionId(UINT64_MAX)});
+        const auto parsed = mqtt::parse_filter(filter);
+        if (!parsed || !mqtt::filter_matches(parsed->filter, topic)) continue;
+        auto at = shared_.upper_bound({filter, after});
+        while (at != group && !at->first.is_part() && add(at->first.member))
+            ++at;
+    }
+    return {found.begin(), found.end()};
 }
 
 uint64_t SubscriptionIndex::digest() const {

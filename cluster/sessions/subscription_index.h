@@ -105,6 +105,11 @@ class SubscriptionIndex {
     // subscription id.
     void match(std::string_view topic, std::vector<Hit>& out) const;
 
+    // For administration: the first `max` sessions above `after` that have a subscription which
+    // the topic matches, shared or not. It may also name some that have just left a group.
+    [[nodiscard]] std::vector<SessionId> matching_sessions(std::string_view topic, SessionId after,
+                                                           std::size_t max) const;
+
     // Owed routes with serials above `after`, in order.
     template <typename Visit>
     void owed(RouteSerial after, Visit&& visit) const;

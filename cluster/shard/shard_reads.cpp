@@ -414,6 +414,11 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
     return out;
 }
 
+std::vector<SessionId> ShardState::matching_sessions(std::string_view topic, SessionId after,
+                                                     uint32_t max) const {
+    return impl_->subscriptions_.matching_sessions(topic, after, max);
+}
+
 ShardState::SideBodies ShardState::side_bodies(SessionId id) const {
     SideBodies out;
     const Session* session = impl_->sessions_.find(id);
@@ -668,10 +673,11 @@ std::optional<ShardState::GroupView> ShardState::group(std::string_view name) co
     return view;
 }
 
-std::vector<std::string> ShardState::groups() const {
+std::vector<std::string> ShardState::groups(std::string_view after, std::size_t max) const {
     std::vector<std::string> out;
-    for (const auto& [name, group] : impl_->groups_.all())
-        out.push_back(name);
+    const auto& all = impl_->groups_.all();
+    for (auto at = all.upper_bound(after); at != all.end() && out.size() < max; ++at)
+        out.push_back(at->first);
     return out;
 }
 

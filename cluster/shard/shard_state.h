@@ -496,6 +496,9 @@ class ShardState {
     // All durable sessions with a non-shared match, connected or not, in order of id; for
     // administration.
     [[nodiscard]] std::vector<SessionId> subscribers(std::string_view topic) const;
+    // See SubscriptionIndex::matching_sessions.
+    [[nodiscard]] std::vector<SessionId> matching_sessions(std::string_view topic, SessionId after,
+                                                           uint32_t max) const;
 
     // What a session keeps outside its queue, for an administrator's search.
     struct SideBodies {
@@ -630,8 +633,9 @@ class ShardState {
     [[nodiscard]] std::map<std::string, QueueSettings> declared_queues() const;
     // Adds the messages of each declared queue, also in parts, under its share name.
     void add_declared_backlogs(std::map<std::string, uint64_t>& sums) const;
-    // Parts too.
-    [[nodiscard]] std::vector<std::string> groups() const;
+    // Parts too, by name; at most `max` above `after`.
+    [[nodiscard]] std::vector<std::string> groups(std::string_view after = {},
+                                                  std::size_t max = SIZE_MAX) const;
     // At a group's home: whether that shard's part belongs to this group, and to no earlier one.
     [[nodiscard]] bool has_part(std::string_view group, ShardId shard) const;
     // From the oldest body that is on its way to a member, up to the next new one.

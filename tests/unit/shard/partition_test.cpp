@@ -56,6 +56,31 @@ struct PartitionScene {
 
 constexpr QueueLimits kSecondOfThree{1000, 1U << 20U, QueuePolicy::Reject, 1, 3, true};
 
+TEST_CASE("The index pages through the sessions that match a topic, also partitions and members") {
+    PartitionScene scene(kSecondOfThree);
+    scene.subscribe(mqtt::QoS::AtLeastOnce);
+    std::vector<SessionId> expected{scene.session.session};
+    scene.attach.queue_limits = {};
+    for (const std::string filter :
+         {"b", "a/+", "$share/g/a/#", "a/b", "$share/g/c", "a/+", "$share/h/+/b", "c"}) {
+        scene.attach.client_id += "x";
+        scene.connect();
+        scene.run(Subscribe{
+            scene.session.session, scene.session.epoch, {{filter, mqtt::QoS::AtLeastOnce}}});
+        if (filter != "b" && !filter.ends_with('c')) expected.push_back(scene.session.session);
+    }
+    for (const uint32_t max : {1U, 2U, 100U}) {
+        std::vector<SessionId> found;
+        for (std::size_t got = max; got == max;) {
+            const std::vector<SessionId> page = scene.harness.state().matching_sessions(
+                "a/b", found.empty() ? SessionId() : found.back(), max);
+            found.insert(found.end(), page.begin(), page.end());
+            got = page.size();
+        }
+        CHECK(found == expected);
+    }
+}
+
 TEST_CASE("A partition takes only its topics: queued, live and retained") {
     QueueLimits limits = kSecondOfThree;
     limits.queue_qos0 = false;
