@@ -55,6 +55,35 @@ Result<std::vector<JsonMember>> read_json_object(std::string_view text) {
     return members;
 }
 
+std::vector<std::string_view> json_parts(std::string_view text) {
+    std::vector<std::string_view> parts;
+    std::size_t begin = 1;
+    int depth = 0;
+    bool quoted = false;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const char c = text[at];
+        if (quoted) {
+            if (c == '\\') ++at;
+            quoted = c != '"';
+        } else if (c == '"') {
+            quoted = true;
+        } else if (c == '{' || c == '[') {
+            ++depth;
+        } else if (c == '}' || c == ']' ? --depth == 0 : depth == 1 && (c == ',' || c == ':')) {
+            if (at > begin) parts.push_back(text.substr(begin, at - begin));
+            begin = at + 1;
+        }
+    }
+    return parts;
+}
+
+std::string_view json_member(std::span<const std::string_view> parts, std::string_view name) {
+    for (std::size_t at = 0; at + 1 < parts.size(); at += 2) {
+        if (parts[at].substr(1, parts[at].size() - 2) == name) return parts[at + 1];
+    }
+    return {};
+}
+
 std::string json_object(std::initializer_list<std::pair<const char*, std::string_view>> members) {
     Json object = Json::object();
     for (const auto& [name, value] : members)

@@ -5,6 +5,7 @@
 
 #include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,6 +23,12 @@ struct JsonMember {
 };
 
 [[nodiscard]] Result<std::vector<JsonMember>> read_json_object(std::string_view text);
+// The elements of an array, or an object's names and values in turn, without parsing them.
+// For what message_json() has written, which has no blanks between them.
+[[nodiscard]] std::vector<std::string_view> json_parts(std::string_view text);
+// The value of a member among the parts of an object; empty: it has none.
+[[nodiscard]] std::string_view json_member(std::span<const std::string_view> parts,
+                                           std::string_view name);
 // Bytes that are not UTF-8 are replaced.
 [[nodiscard]] std::string json_object(
     std::initializer_list<std::pair<const char*, std::string_view>> members);

@@ -113,9 +113,10 @@ Status read_url(const std::string& query, Arguments& arguments, ApiCall& call) {
 }
 
 Status read_body(const std::string& body, const Arguments& of_url, ApiCall& call) {
+    const std::string_view required = call.view.route != nullptr ? call.view.route->required : "";
+    if (body.empty() && required.empty()) return {};
     const auto members = read_json_object(body.empty() ? "{}" : body);
     if (!members.ok()) return members.error();
-    const std::string_view required = call.view.route != nullptr ? call.view.route->required : "";
     for (const JsonMember& member : *members) {
         const auto same = of_url.find(member.name);
         if (same != of_url.end() && same->second != member.string)
@@ -145,36 +146,57 @@ std::variant<Failure, ApiCall> read_rpc(const Request& request, std::string_view
     return call;
 }
 
-// Items of a method that does not page are sorted by their key, and cut here.
-Json page_of(const RestView& view, const std::vector<std::string>& replies) {
-    Json page{{"items", Json::array()}, {"next", ""}};
-    Json& items = page["items"];
+// The items stay the text that they are: to parse them would cost more than all else of a page.
+struct ListPage {
+    std::vector<std::string_view> items;
+    std::optional<std::vector<std::string_view>> missing;
     std::string next;
+};
+
+std::string string_member(std::span<const std::string_view> object, std::string_view name) {
+    const std::string_view value = json_member(object, name);
+    return value.empty() ? "" : Json::parse(value).get<std::string>();
+}
+
+// Items of a method that does not page are sorted by their key, and cut here.
+void cut_by_key(const RestView& view, ListPage& page) {
+    std::map<std::string, std::string_view> sorted;
+    for (const std::string_view item : std::exchange(page.items, {}))
+        sorted[string_member(json_parts(item), view.route->key)] = item;
+    if (view.route->body == Body::Item) {
+        if (sorted.contains(view.key)) page.items = {sorted[view.key]};
+        return;
+    }
+    auto at = sorted.upper_bound(view.key);
+    for (; at != sorted.end() && page.items.size() < view.limit; ++at)
+        page.items.push_back(at->second);
+    if (at != sorted.end()) page.next = std::prev(at)->first;
+}
+
+ListPage page_of(const RestView& view, const std::vector<std::string>& replies) {
+    ListPage page;
     for (const std::string& text : replies) {
-        Json reply = Json::parse(text);
-        for (Json& item : reply[std::string(view.route->items)])
-            items.push_back(std::move(item));
-        next = reply.value("next", "");
-        if (!reply.contains("missing")) continue;
-        Json& missing = *page.emplace("missing", Json::array()).first;
-        for (const Json& each : reply["missing"]) {
-            if (std::find(missing.begin(), missing.end(), each) == missing.end())
-                missing.push_back(each);
+        const std::vector<std::string_view> reply = json_parts(text);
+        const std::vector<std::string_view> items =
+            json_parts(json_member(reply, view.route->items));
+        page.items.insert(page.items.end(), items.begin(), items.end());
+        page.next = string_member(reply, "next");
+        const std::string_view missing = json_member(reply, "missing");
+        if (missing.empty()) continue;
+        if (!page.missing) page.missing.emplace();
+        for (const std::string_view each : json_parts(missing)) {
+            if (!std::ranges::contains(*page.missing, each)) page.missing->push_back(each);
         }
     }
-    if (const std::string key(view.route->key); !key.empty()) {
-        std::map<std::string, Json> sorted;
-        for (Json& item : items)
-            sorted[item.value(key, "")].swap(item);
-        items.clear();
-        const bool one = view.route->body == Body::Item;
-        auto at = one ? sorted.lower_bound(view.key) : sorted.upper_bound(view.key);
-        for (; at != sorted.end() && items.size() < view.limit; ++at)
-            items.push_back(std::move(at->second));
-        if (at != sorted.end()) next = std::prev(at)->first;
-    }
-    page["next"] = encode_hex(next);
+    if (!view.route->key.empty()) cut_by_key(view, page);
     return page;
+}
+
+std::string page_json(const ListPage& page) {
+    const std::string missing =
+        page.missing ? fmt::format(R"("missing":[{}],)", fmt::join(*page.missing, ",")) : "";
+    return fmt::format(R"({{"items":[{}],{}"next":"{}"}})", fmt::join(page.items, ","), missing,
+                       encode_hex(page.next));
 }
 
 bool says_created(const std::string& text) {
@@ -216,12 +238,10 @@ std::variant<Failure, ApiCall> read_rest_call(const Request& request) {
 Response response_of(const RestView& view, std::vector<std::string> replies) try {
     const Body body = view.route != nullptr ? view.route->body : Body::Reply;
     if (body == Body::Empty) return {.status = 204};
-    if (body == Body::Page) return {.body = page_of(view, replies).dump()};
+    if (body == Body::Page) return {.body = page_json(page_of(view, replies))};
     if (body == Body::Item) {
-        Json page = page_of(view, replies);
-        const Json& item = page["items"][0];
-        if (!item.is_null() && item.value(std::string(view.route->key), "") == view.key)
-            return {.body = item.dump()};
+        const ListPage page = page_of(view, replies);
+        if (!page.items.empty()) return {.body = std::string(page.items.front())};
         return response_of(Failure{Code::NotFound, "the list has no entry of this name"});
     }
     Response response{.body = replies.empty() ? "{}" : std::move(replies.front())};

@@ -1,6 +1,7 @@
 // Protobuf's own printer is the reference.
 #include "broker/console/reply_json.h"
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <memory>
@@ -17,6 +18,7 @@
 
 #include "broker/admin/method_table.h"
 #include "broker/console/methods.h"
+#include "broker/console/rest.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::console {
@@ -117,6 +119,36 @@ TEST_CASE("the JSON of a reply escapes markup and controls, and is always valid"
           "{\"name\":\"\\u003c\\u001b\\u202e\xC3\xA4\xEF\xBF\xBD\"}");
     for (const char* bytes : {"\x0a\x02x", "\x0a", "\x08\x01", "\x0b"})
         CHECK_FALSE(message_json(type, bytes).has_value());
+}
+
+Response list_response(std::string_view operation, const std::vector<std::string>& replies,
+                       const std::string& key = "") {
+    const auto routes = rest_routes();
+    const auto route = std::ranges::find(routes, operation, &RestRoute::operation);
+    REQUIRE(route != routes.end());
+    return response_of({&*route, 2, key}, replies);
+}
+
+TEST_CASE("a page joins the items of its replies, whatever their strings hold", "[console]") {
+    const std::string odd = R"({"id":"\\","in":[{"x":"],\"}:"},[]]})";
+    const Response page = list_response(
+        "listSessions",
+        {R"({"sessions":[)" + odd + R"(,{}],"next":"a","missing":[{"shard":1}]})",
+         R"({"sessions":[],"next":"b","missing":[]})",
+         R"({"missing":[{"shard":1},{"shard":2}],"sessions":[{"next":"c"}],"next":"\u003c"})"});
+    CHECK(page.body == R"({"items":[)" + odd +
+                           R"(,{},{"next":"c"}],"missing":[{"shard":1},{"shard":2}],"next":"3c"})");
+    CHECK(list_response("listSessions", {}).body == R"({"items":[],"next":""})");
+}
+
+TEST_CASE("a list that comes whole is paged by the keys of its items", "[console]") {
+    const std::vector<std::string> all{
+        R"({"bans":[],"user_bans":[{"user":"c"},{"user":"\u003c"},{"user":"b"}]})"};
+    CHECK(list_response("listUserBans", all).body ==
+          R"({"items":[{"user":"\u003c"},{"user":"b"}],"next":"62"})");
+    CHECK(list_response("listUserBans", all, "b").body == R"({"items":[{"user":"c"}],"next":""})");
+    CHECK(list_response("getUserBan", all, "<").body == R"({"user":"\u003c"})");
+    CHECK(list_response("getUserBan", all, "a").status == 404);
 }
 
 }  // namespace
