@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
+#include <stop_token>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -14,6 +16,40 @@
 #include <fmt/format.h>
 
 namespace quorate::broker::console {
+
+// A thread stays for the next call, because a list takes a call for each page. One is added only
+// when none is free, so their number follows the most calls that have run at a time.
+class AdminCalls::Threads {
+  public:
+    // Throws std::system_error if it needs another thread and gets none.
+    void run(std::function<void()> job) {
+        const std::lock_guard lock(mutex_);
+        if (idle_ <= jobs_.size())
+            threads_.emplace_back([this](const std::stop_token& stop) { serve(stop); });
+        jobs_.push_back(std::move(job));
+        queued_.notify_one();
+    }
+
+  private:
+    void serve(const std::stop_token& stop) {
+        ::pthread_setname_np(::pthread_self(), "console-call");
+        std::unique_lock lock(mutex_);
+        for (++idle_; queued_.wait(lock, stop, [this] { return !jobs_.empty(); }); ++idle_) {
+            --idle_;
+            const std::function<void()> job = std::move(jobs_.front());
+            jobs_.pop_front();
+            lock.unlock();
+            job();
+            lock.lock();
+        }
+    }
+
+    std::mutex mutex_;  // guards the rest
+    std::condition_variable_any queued_;
+    std::deque<std::function<void()>> jobs_;
+    std::size_t idle_ = 0;
+    std::vector<std::jthread> threads_;  // last: they use the rest
+};
 
 class AdminCalls::Call {
   public:
@@ -28,7 +64,8 @@ class AdminCalls::Call {
     ~Call() {
         release();
         context_.TryCancel();
-        if (thread_.joinable()) thread_.join();
+        std::unique_lock lock(mutex_);
+        room_.wait(lock, [this] { return !started_ || progress_.done; });
     }
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
@@ -45,10 +82,7 @@ class AdminCalls::Call {
     void start() {
         started_ = true;
         try {
-            thread_ = std::thread([this] {
-                ::pthread_setname_np(::pthread_self(), "console-call");
-                finish(run());
-            });
+            owner_.threads_->run([this] { finish(run()); });
         } catch (const std::system_error&) {
             finish(Failure{Code::ResourceExhausted, "the node cannot start another thread"});
         }
@@ -143,6 +177,7 @@ class AdminCalls::Call {
         progress_.response = std::move(response);
         progress_.done = true;
         progress_.failure = std::move(failure);
+        room_.notify_all();  // for the destructor
         owner_.wake_();
     }
 
@@ -165,11 +200,13 @@ class AdminCalls::Call {
     bool released_ = false;     // written under mutex_, by the console's thread only
     Progress progress_;         // guarded by mutex_
     std::size_t buffered_ = 0;  // the same
-    std::thread thread_;
 };
 
 AdminCalls::AdminCalls(ConsoleChannel channel, std::size_t streams_max, std::function<void()> wake)
-    : channel_(std::move(channel)), streams_max_(streams_max), wake_(std::move(wake)) {}
+    : channel_(std::move(channel)),
+      streams_max_(streams_max),
+      wake_(std::move(wake)),
+      threads_(std::make_unique<Threads>()) {}
 
 AdminCalls::~AdminCalls() = default;
 

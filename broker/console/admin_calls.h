@@ -1,4 +1,4 @@
-// Runs the console's calls to the admin server, each on a thread of its own, and hands their
+// Runs the console's calls to the admin server, each with a thread to itself, and hands their
 // replies over as JSON.
 //
 // Thread: the console's, but for `wake`. Bounded: kRunningMax calls run and the others wait, one
@@ -53,10 +53,12 @@ class AdminCalls {
 
   private:
     class Call;
+    class Threads;
 
     const ConsoleChannel channel_;
     const std::size_t streams_max_;
     const std::function<void()> wake_;
+    const std::unique_ptr<Threads> threads_;
     std::map<uint64_t, std::unique_ptr<Call>> calls_;  // in the order of their arrival
     uint64_t last_id_ = 0;
 };
