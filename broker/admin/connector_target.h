@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,6 +50,11 @@ struct ConnectorEntry {
     std::string dead_letter_topic{};
     std::string redacted_text{};  // without what may be a key
     std::optional<HistoryDefinition> history{};
+};
+
+struct ConnectorWrite {
+    bool dry_run = false;
+    std::map<std::string, uint64_t> if_revisions{};  // by name; see cluster::IfRevision
 };
 
 struct ConnectorsPut {
@@ -136,12 +142,14 @@ class ConnectorTarget {
                                                              const mqtt::Message& sample) const = 0;
 
     [[nodiscard]] virtual Result<ConnectorsPut> put(std::string_view text, std::string_view file,
-                                                    bool dry_run) = 0;
+                                                    const ConnectorWrite& write) = 0;
     [[nodiscard]] virtual Result<std::unique_ptr<ConnectorSwitch>> prepare(
         const ConnectorOrder& order) = 0;
     // Both return the revision that has the change.
-    [[nodiscard]] virtual Result<uint64_t> set_paused(const std::string& name, bool paused) = 0;
-    [[nodiscard]] virtual Result<uint64_t> begin_removal(const std::string& name) = 0;
+    [[nodiscard]] virtual Result<uint64_t> set_paused(const std::string& name, bool paused,
+                                                      const ConnectorWrite& write) = 0;
+    [[nodiscard]] virtual Result<uint64_t> begin_removal(const std::string& name,
+                                                         const ConnectorWrite& write) = 0;
 };
 
 }  // namespace quorate::broker

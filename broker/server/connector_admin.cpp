@@ -123,7 +123,7 @@ class StoreSwitch final : public ConnectorSwitch {
             out.push_back({name, before ? before->text : "",
                            after.pruned_at_ms == 0 ? after.text : "",
                            before == after ? "" : encode_record(after),
-                           before ? hash64(encode_record(*before)) : 0, after.revision});
+                           before ? hash64(encode_record(*before)) : 0, after.revision, must_halt});
             // An interrupted apply has left this hold, which ends when all nodes have the rights.
             if (after.held_until_ms != 0) out.back().record = encode_record(after);
         }
@@ -271,10 +271,12 @@ class ManagedConnectors final : public ConnectorTarget {
         return trial;
     }
 
-    Result<ConnectorsPut> put(std::string_view text, std::string_view file, bool dry_run) override {
+    Result<ConnectorsPut> put(std::string_view text, std::string_view file,
+                              const ConnectorWrite& write) override {
         // By PutResult::Change.
         constexpr std::array kChanges{"created", "updated", "unchanged"};
-        const Result<connector::PutResult> result = manager_.store().put({text, file}, dry_run);
+        const Result<connector::PutResult> result =
+            manager_.store().put({text, file}, write.dry_run, write.if_revisions);
         if (!result.ok()) return result.error();
         ConnectorsPut out;
         for (const connector::PutResult::Entry& each : result->entries) {
@@ -297,11 +299,12 @@ class ManagedConnectors final : public ConnectorTarget {
             std::make_unique<StoreSwitch>(manager_.store(), std::move(read)));
     }
 
-    Result<uint64_t> set_paused(const std::string& name, bool paused) override {
-        return manager_.store().set_paused(name, paused);
+    Result<uint64_t> set_paused(const std::string& name, bool paused,
+                                const ConnectorWrite& write) override {
+        return manager_.store().set_paused(name, paused, write.dry_run, write.if_revisions);
     }
-    Result<uint64_t> begin_removal(const std::string& name) override {
-        return manager_.store().begin_removal(name);
+    Result<uint64_t> begin_removal(const std::string& name, const ConnectorWrite& write) override {
+        return manager_.store().begin_removal(name, write.dry_run, write.if_revisions);
     }
 
   private:

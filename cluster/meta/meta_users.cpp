@@ -163,7 +163,8 @@ MetaRefusal MetaState::change_records(std::span<const StagedChange> changes) {
         if (change.keeps) continue;
         if (!is_as_read(before, change)) return {MetaCode::Stale};
         if (change.kind == RecordKind::User) users.push_back(change.text_change());
-        if (change.same_revision) changed_.uncounted.emplace(change.name);
+        if (change.same_revision && change.kind == RecordKind::User && is_user(change.name))
+            changed_.uncounted.emplace(change.name);
     }
     for (const DefinitionId id : {DefinitionId::Acl, DefinitionId::Connector}) {
         if (MetaRefusal refused = change_texts(id, changes)) return refused;

@@ -201,7 +201,8 @@ RulesChanges SwitchCall::staged_lists() const {
 
 // A real run does it too, so that no connector is halted for a switch that `meta` would refuse.
 grpc::Status SwitchCall::rehearse(const std::vector<cluster::StagedChange>& of_connectors) {
-    if (!whole_)
+    // A caller that has met conflicts asks for the rest of them by a dry run of its real stage.
+    if (!whole_ && request_.stage().conflicts() == 0)
         reply_.add_warnings(
             "this node does not have all parts of the dry run, so it has not checked the limits "
             "and references of the whole; send all requests to one node");

@@ -208,7 +208,10 @@ class ConnectorService final : public v1::Connectors::Service {
                 add_audited_text(audited.call.change.before, *before);
         }
         if (audited.call.change.before.empty()) audited.call.change.before = "none";
-        const Result<ConnectorsPut> result = store().put(*text, file, request.dry_run());
+        const Result<IfRevisions> conditions = conditions_of(request, *entries);
+        if (!conditions.ok()) return connector_refusal(conditions.error());
+        const Result<ConnectorsPut> result =
+            store().put(*text, file, {request.dry_run(), *conditions});
         if (!result.ok()) return connector_refusal(result.error());
         reply.set_dry_run(request.dry_run());
         for (const std::string& warning : result->warnings)
@@ -252,12 +255,20 @@ class ConnectorService final : public v1::Connectors::Service {
         }
     }
 
+    // As for the other kinds, a condition that does not hold comes first.
+    [[nodiscard]] grpc::Status missing(const v1::ConnectorRequest& request) const {
+        const grpc::Status held =
+            target_.definitions.require(request.dry_run(), cluster::RecordKind::Connector,
+                                        request.name(), if_revision_of(request));
+        return held.ok() ? not_found("connector", request.name()) : held;
+    }
+
     grpc::Status set_paused(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
                             bool paused, v1::ConnectorChangeReply& reply,
                             AdminChange& change) const {
         const ChangeWait wait(context);
         const std::optional<ConnectorEntry> entry = store().find(request.name());
-        if (!entry || entry->version.removing) return not_found("connector", request.name());
+        if (!entry || entry->version.removing) return missing(request);
         if (entry->history && paused) {
             return {grpc::StatusCode::INVALID_ARGUMENT,
                     fmt::format("connector {} is a history, which cannot be paused", entry->name)};
@@ -272,8 +283,8 @@ class ConnectorService final : public v1::Connectors::Service {
         }
         change = {entry->paused ? "paused" : "active", paused ? "paused" : "active"};
         const bool same = entry->paused == paused;
-        Result<uint64_t> revision = entry->version.revision + (same ? 0 : 1);
-        if (!request.dry_run()) revision = store().set_paused(entry->name, paused);
+        const Result<uint64_t> revision = store().set_paused(
+            entry->name, paused, {request.dry_run(), if_revisions_of(request, entry->name)});
         if (!revision.ok()) return connector_refusal(revision.error());
         reply.set_dry_run(request.dry_run());
         const char* const done = paused ? "paused" : "resumed";
@@ -286,7 +297,7 @@ class ConnectorService final : public v1::Connectors::Service {
                         v1::ConnectorChangeReply& reply, AdminChange& change) const {
         ChangeWait wait(context);
         const std::optional<ConnectorEntry> entry = store().find(request.name());
-        if (!entry) return not_found("connector", request.name());
+        if (!entry) return missing(request);
         change = {entry->redacted_text, "none"};
         v1::ConnectorShowReply view;
         describe_connector(*entry, waits_.gather(entry->name).status, true, view);
@@ -309,10 +320,11 @@ class ConnectorService final : public v1::Connectors::Service {
                 "the next start or reload",
                 entry->source, entry->name));
         }
-        if (request.dry_run()) return grpc::Status::OK;
         if (context.IsCancelled()) return cancelled();
-        const Result<uint64_t> begun = store().begin_removal(entry->name);
+        const Result<uint64_t> begun = store().begin_removal(
+            entry->name, {request.dry_run(), if_revisions_of(request, entry->name)});
         if (!begun.ok()) return connector_refusal(begun.error());
+        if (request.dry_run()) return grpc::Status::OK;
         do {
             // Any other revision is that of a new connector with the same name.
             const std::optional<ConnectorVersion> stored = store().version_of(entry->name);

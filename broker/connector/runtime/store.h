@@ -78,18 +78,18 @@ class Store {
     // Checks all definitions before it stores the first. It waits for their subscriptions only
     // if one may publish to another.
     [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run,
-                                        const Conditions& conditions = {});
+                                        const Conditions& conditions);
     // Whether storing them would make a loop with a rule, or too long a chain of rules.
     [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
     // Both return the revision that has the change.
-    [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused, bool dry_run = false,
-                                              const Conditions& conditions = {});
+    [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused, bool dry_run,
+                                              const Conditions& conditions);
     // It may be repeated.
     [[nodiscard]] Status note_crash(const std::string& name, const std::string& node,
                                     uint64_t at_ms, bool quarantine);
     // A manager then ends the sessions and calls finish_removal().
-    [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name, bool dry_run = false,
-                                                 const Conditions& conditions = {});
+    [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name, bool dry_run,
+                                                 const Conditions& conditions);
     [[nodiscard]] Status finish_removal(const std::string& name, uint64_t revision);
 
     // The records that the switch of an apply is to store. It checks them as put() does.

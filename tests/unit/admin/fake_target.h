@@ -33,12 +33,16 @@ class FakeTarget final : MembershipTarget, DefinitionTarget, AccessTarget, DataT
                                            const mqtt::Message&) const override {
             return reached();
         }
-        Result<ConnectorsPut> put(Text, Text, bool) override { return reached(); }
+        Result<ConnectorsPut> put(Text, Text, const ConnectorWrite&) override { return reached(); }
         Result<std::unique_ptr<ConnectorSwitch>> prepare(const ConnectorOrder&) override {
             return reached();
         }
-        Result<uint64_t> set_paused(const std::string&, bool) override { return reached(); }
-        Result<uint64_t> begin_removal(const std::string&) override { return reached(); }
+        Result<uint64_t> set_paused(const std::string&, bool, const ConnectorWrite&) override {
+            return reached();
+        }
+        Result<uint64_t> begin_removal(const std::string&, const ConnectorWrite&) override {
+            return reached();
+        }
     };
 
     static Error reached() { return {ErrorCode::Corrupt, "reached the cluster"}; }

@@ -315,6 +315,7 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         SwitchStage{7, 2},
         DropStage{7, 2},
         RaiseLevel{},
+        ChangeDefinitions{{{RecordKind::Rules, "b", "", false, "x", std::nullopt, 3, "t"}}},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {
