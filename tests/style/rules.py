@@ -31,7 +31,7 @@ CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/history",
                 "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
                 "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
-                "cluster/mutants.h")
+                "cluster/field_list.h", "cluster/mutants.h")
 BELOW_WORKER = (*CLUSTER_CORE, "cluster/routes", "cluster/exchange")
 # Without broker/admin: the path of a message does not depend on the admin API.
 BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin_types",
@@ -65,10 +65,11 @@ MAY_INCLUDE = {
     "cluster/meta": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
                      "cluster/topics/state_key.h", "cluster/topics/destination.h",
                      "cluster/raft/configuration.h", "cluster/group/group_ids.h",
-                     "cluster/sessions/queue_settings.h", "cluster/mutants.h"),
+                     "cluster/sessions/queue_settings.h", "cluster/field_list.h",
+                     "cluster/mutants.h"),
     "cluster/shard": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
                       "cluster/history", "cluster/sessions", "cluster/topics",
-                      "cluster/mutants.h"),
+                      "cluster/field_list.h", "cluster/mutants.h"),
     "cluster/group": ("storage", "cluster/raft", "cluster/link/link.h",
                       "cluster/mutants.h"),
     "cluster/link": ("proto/quorate", "proto/pem"),
