@@ -311,6 +311,7 @@ void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& req
     if (added.is_new) {
         if (client.subscriptions.filters.empty()) client.subscriptions.filters.reserve(1);
         client.subscriptions.filters.push_back(entry.filter);
+        filters_.change_filter(entry.filter, client.slot() + 1, true);
         histories_.note_ordinary(client, entry.filter);
     }
     if (added.first) {
@@ -367,6 +368,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     if (memberships.empty()) grants_.told_groups(client, body.settings.grant);
     if (known == memberships.end()) {
         ++memberships_;
+        filters_.change_filter(filter, client.slot() + 1, true);
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
                                entry.retain_as_published, body.window});
     } else {
@@ -509,6 +511,7 @@ void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request&
 // The last filter takes its place.
 void SubscriptionDesk::forget_filter(Client& client, uint32_t place) {
     std::vector<std::string>& filters = client.subscriptions.filters;
+    filters_.change_filter(filters[place], client.slot() + 1, false);
     if (place + 1 < filters.size()) {
         filters[place] = std::move(filters.back());
         local_.set_place(filters[place], client.slot(), place);
@@ -533,6 +536,7 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
         existed = found != memberships.end();
         if (existed) {
             leave_group(client, filter, found->shard);
+            filters_.change_filter(filter, client.slot() + 1, false);
             memberships.erase(found);
         }
     }
@@ -567,10 +571,12 @@ void SubscriptionDesk::drop_all(Client& client) {
         }
     }
     for (const std::string& filter : client.subscriptions.filters) {
+        filters_.change_filter(filter, client.slot() + 1, false);
         if (local_.remove(filter, client.slot()).last) remove_route(filter);
     }
     client.subscriptions.filters.clear();
     for (const auto& membership : client.memberships()) {
+        filters_.change_filter(membership.filter, client.slot() + 1, false);
         leave_group(client, membership.filter, membership.shard);
     }
     if (client.has_extras()) client.extras().memberships.clear();

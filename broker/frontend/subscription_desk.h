@@ -28,6 +28,7 @@
 #include "broker/frontend/grant_desk.h"
 #include "broker/frontend/history_replayer.h"
 #include "broker/frontend/local_subscriptions.h"
+#include "proto/mqtt/prefix_index.h"
 
 namespace quorate::broker {
 
@@ -83,6 +84,9 @@ class SubscriptionDesk {
     [[nodiscard]] std::vector<std::string> groups_of(const Client& client) const;
     // Subscriptions of this loop's memory sessions, shared ones included.
     [[nodiscard]] uint64_t in_memory() const { return local_.size() + memberships_; }
+
+    // Their filters. The ID of a client is its slot plus 1.
+    [[nodiscard]] const mqtt::PrefixIndex& filters() const { return filters_; }
 
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_shown(uint64_t token);
@@ -266,7 +270,8 @@ class SubscriptionDesk {
     uint64_t next_route_ = 1;
     std::unordered_map<uint64_t, Route> routes_;        // by the token it was asked with
     std::unordered_map<std::string, uint64_t> adding_;  // the last token, by filter
-    uint64_t next_serial_ = 1;                          // of this loop's memberships
+    mqtt::PrefixIndex filters_;
+    uint64_t next_serial_ = 1;  // of this loop's memberships
     uint64_t memberships_ = 0;
     std::set<ClientKey> untold_;  // a lane had no room for their windows
 };

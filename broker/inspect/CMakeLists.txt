@@ -7,5 +7,5 @@ target_sources(broker_server PRIVATE
     backlog_watch.cpp node_answers.cpp node_usage.cpp
     own_facts.cpp queue_page.cpp queue_reader.cpp rules_trial.cpp session_fields.cpp
     shard_reader.cpp top_reader.cpp topic_searcher.cpp traffic_fields.cpp tree_reader.cpp
-    usage_exchange.cpp tenant_census.cpp tenant_holdings.cpp tenant_messages.cpp
+    usage_exchange.cpp tenant_holdings.cpp tenant_messages.cpp
     waiting_reader.cpp)

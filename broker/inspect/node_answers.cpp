@@ -117,7 +117,12 @@ Result<v1::HistoryPart> requests::ReportSamples::answer(InspectedNode& node,
 
 Result<v1::TenantUsagePart> requests::ReportTenantUsage::answer(InspectedNode& node,
                                                                 const Nothing&) {
-    return node.tenants.part();
+    return node.tenants.part(0);
+}
+
+Result<v1::TenantUsagePart> requests::ReportUsageChanges::answer(
+    InspectedNode& node, const v1::UsageChangesQuestion& question) {
+    return node.tenants.part(question.since());
 }
 
 Result<v1::TenantSweepPart> requests::SweepTenantLoops::answer(InspectedNode& node,

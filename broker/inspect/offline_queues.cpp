@@ -110,12 +110,14 @@ void OfflineQueueWatch::post_page() {
 }
 
 void OfflineQueueWatch::read_page(const cluster::ShardRunner& shard) {
-    std::vector<cluster::SessionView> page;
-    if (shard.serving()) page = shard.state().sessions(scan_.after, kSessionsPerPage);
-    for (const cluster::SessionView& session : page)
-        scan_.found.consider(session, shard.time(), scan_.offline_min);
+    constexpr auto kWanted = cluster::ShardState::Keeping::Backlog;
+    std::vector<SessionId> page;
+    if (shard.serving())
+        page = shard.state().sessions_keeping(kWanted, scan_.after, kSessionsPerPage);
+    for (const SessionId id : page)
+        scan_.found.consider(shard.state().session(id).value(), shard.time(), scan_.offline_min);
     const bool more = page.size() == kSessionsPerPage;
-    scan_.after = more ? page.back().id : SessionId();
+    scan_.after = more ? page.back() : SessionId();
     if (!more) ++scan_.shard;
     post_page();
 }

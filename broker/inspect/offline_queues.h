@@ -2,8 +2,8 @@
 // node leads, and warns of them.
 //
 // A session counts by its own backlog, so any number of devices may sleep with a few messages each.
-// A scan reads one page of sessions at a time on the workers, and nobody waits for it. There is
-// none while the node's totals rule such a session out.
+// A scan reads only those that the shards list as having a backlog, a page at a time on the
+// workers, and nobody waits for it. There is none while the node's totals rule such a session out.
 //
 // Thread: supervise() on the main one, latest() on any. Owner: the broker, which stops the cluster
 // first. Errors: a scan that finds a worker's mailbox full is given up, and tried again later.
@@ -23,8 +23,9 @@
 namespace quorate::broker {
 
 struct OfflineQueues {
-    static constexpr uint64_t kMessagesMin = 1000;  // of a session; either one suffices
-    static constexpr uint64_t kBytesMin = 16ULL << 20U;
+    static constexpr uint64_t kMessagesMin =
+        cluster::kOfflineBacklogMessages;  // either one suffices
+    static constexpr uint64_t kBytesMin = cluster::kOfflineBacklogBytes;
     static constexpr std::size_t kLargestMax = 3;
 
     struct Session {

@@ -50,6 +50,7 @@
     ROW(ReportSamples, FromCounters<21, v1::HistoryRequest, v1::HistoryPart>)                      \
     ROW(ReportRebalance, OfNode<29, bool, v1::RebalanceReply>)                                     \
     ROW(ReportTenantUsage, FromCounters<31, Nothing, v1::TenantUsagePart>)                         \
+    ROW(ReportUsageChanges, FromCounters<33, v1::UsageChangesQuestion, v1::TenantUsagePart>)       \
     ROW(ShowNode, Own<1, Nothing, v1::NodeShowReply>)                                              \
     ROW(ListListeners, Own<2, Nothing, v1::ListenerListReply>)                                     \
     ROW(ListCertificates, Own<3, Nothing, v1::CertificateListReply>)                               \

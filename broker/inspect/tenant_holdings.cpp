@@ -38,6 +38,25 @@ Error no_swept_tenants() {
     return {ErrorCode::InvalidArgument, "expected tenants with prefixes, sorted by name"};
 }
 
+std::vector<std::string> prefixes_of(const TenantTable& tenants) {
+    std::vector<std::string> prefixes;
+    for (const Tenant& each : tenants.all()) {
+        prefixes.push_back(each.record.prefix);
+        prefixes.push_back(mqtt::tenant_root(each.name()));
+    }
+    return prefixes;
+}
+
+std::vector<std::string> groups_of_tenant(const cluster::ShardState& state, const Tenant& tenant) {
+    std::string before = tenant.mount->share_name("x");
+    before.pop_back();  // That leaves what all their names begin with.
+    std::vector<std::string> names;
+    for (auto next = state.groups(before, 1); !next.empty() && next[0].starts_with(before);
+         next = state.groups(names.back(), 1))
+        names.push_back(std::move(next[0]));
+    return names;
+}
+
 class Findings {
   public:
     using Counter = void (v1::TenantHoldings::*)(uint64_t);
@@ -67,7 +86,14 @@ class Findings {
 class ShardSweep {
   public:
     ShardSweep(const TenantTable& tenants, const v1::TenantSweepQuestion& question)
-        : tenants_(tenants), question_(question), place_(question.from()) {}
+        : tenants_(tenants), question_(question), place_(question.from()) {
+        for (const Tenant& each : tenants.all()) {
+            for (cluster::TopicRange& range :
+                 cluster::topics_of_tenant(each.name(), each.record.prefix))
+                ranges_.push_back(std::move(range));
+        }
+        std::ranges::sort(ranges_, {}, &cluster::TopicRange::from);
+    }
 
     Status read_page(const cluster::ShardRunner& shard) {
         if (!place_.sessions_done()) {
@@ -75,15 +101,7 @@ class ShardSweep {
             return {};
         }
         if (place_.retained_done()) return messages_.read_page(shard);
-        place_.set_topic(shard.state().walk_retained(
-            place_.topic(), kSweepPageEntries,
-            [this](std::string_view topic, uint32_t, bool exempt) {
-                const Tenant* const owner = tenants_.owner_of(topic);
-                found_.add(owner, &v1::TenantHoldings::set_retained, topic);
-                // One that is exempt ends with its client's connection (G12).
-                if (owner != nullptr && question_.remove() && !exempt) topics_.emplace_back(topic);
-            }));
-        place_.set_retained_done(place_.topic().empty());
+        read_retained(shard.state());
         return place_.retained_done() ? messages_.read_page(shard) : Status();
     }
 
@@ -106,9 +124,11 @@ class ShardSweep {
 
   private:
     void read_sessions(const cluster::ShardRunner& shard) {
-        const auto page = shard.state().sessions(SessionId(place_.session()), kSweepPageEntries);
-        for (const cluster::SessionView& session : page) {
-            place_.set_session(session.id.value());
+        const auto page =
+            shard.state().sessions_under(prefixes_, SessionId(place_.session()), kSweepPageEntries);
+        for (const SessionId id : page) {
+            const cluster::SessionView session = shard.state().session(id).value();
+            place_.set_session(id.value());
             if (const Tenant* const tenant = tenants_.of_client(session.client_id)) {
                 found_.add(tenant, &v1::TenantHoldings::set_sessions, session.client_id);
                 if (question_.remove()) client_ids_.push_back(session.client_id);
@@ -118,7 +138,8 @@ class ShardSweep {
         }
         if (page.size() == kSweepPageEntries) return;
         place_.set_sessions_done(true);
-        read_groups(shard);
+        for (const Tenant& tenant : tenants_.all())
+            read_groups(shard, tenant);
     }
 
     // Connectors may read every tenant, so theirs do not count.
@@ -129,11 +150,27 @@ class ShardSweep {
             found_.add_subscription(tenants_, each.filter);
     }
 
-    void read_groups(const cluster::ShardRunner& shard) {
-        for (const std::string& group : shard.state().groups()) {
-            const Tenant* const tenant = tenants_.of_share_name(group);
-            if (tenant == nullptr) continue;
-            found_.add(tenant, &v1::TenantHoldings::set_shared_queues, "$share/" + group);
+    void read_retained(const cluster::ShardState& state) {
+        uint32_t room = kSweepPageEntries;
+        const auto visit = [&](std::string_view topic, uint32_t, bool exempt) {
+            --room;
+            const Tenant* const owner = tenants_.owner_of(topic);
+            found_.add(owner, &v1::TenantHoldings::set_retained, topic);
+            // One that is exempt ends with its client's connection (G12).
+            if (owner != nullptr && question_.remove() && !exempt) topics_.emplace_back(topic);
+        };
+        for (const cluster::TopicRange& range : ranges_) {
+            if (range.to <= place_.topic()) continue;
+            std::string next =
+                state.walk_retained({std::max(range.from, place_.topic()), range.to}, room, visit);
+            if (!next.empty()) return place_.set_topic(std::move(next));
+        }
+        place_.set_retained_done(true);
+    }
+
+    void read_groups(const cluster::ShardRunner& shard, const Tenant& tenant) {
+        for (const std::string& group : groups_of_tenant(shard.state(), tenant)) {
+            found_.add(&tenant, &v1::TenantHoldings::set_shared_queues, "$share/" + group);
             // A queue that has only lost its definition keeps its messages.
             if (question_.remove() && shard.state().group_queue(group).declared != nullptr &&
                 shard.is_undefined_queue(group) && queues_.size() < kEndedQueuesMax)
@@ -144,6 +181,8 @@ class ShardSweep {
     const TenantTable& tenants_;
     const v1::TenantSweepQuestion& question_;
     v1::TenantSweepQuestion::Place place_;
+    const std::vector<std::string> prefixes_ = prefixes_of(tenants_);
+    std::vector<cluster::TopicRange> ranges_;  // of their topics, in order
     Findings found_;
     TenantMessageSearch messages_{tenants_, question_, place_, found_.part()};
     std::vector<std::string> client_ids_;
@@ -169,9 +208,9 @@ struct LoopFindings {
 LoopFindings sweep_slots(FrontEnd& loop, const TenantTable& tenants, uint32_t from) {
     constexpr uint32_t kSweptPerTurn = 2048;
     LoopFindings out;
-    const uint32_t end = std::min(loop.slots(), from + kSweptPerTurn);
-    for (uint32_t slot = from; slot < end; ++slot) {
-        const Client* const client = loop.client(slot);
+    const auto ids = loop.subscriptions().filters().find(prefixes_of(tenants), from, kSweptPerTurn);
+    for (const uint64_t id : ids) {
+        const Client* const client = loop.client(static_cast<uint32_t>(id - 1));
         if (client == nullptr || client->policy().trusted || client->tenant() != nullptr ||
             client->session.durable || client->lifecycle.closed)
             continue;
@@ -180,7 +219,7 @@ LoopFindings sweep_slots(FrontEnd& loop, const TenantTable& tenants, uint32_t fr
         for (const auto& membership : client->memberships())
             out.found.add_subscription(tenants, membership.filter);
     }
-    out.next_slot = end < loop.slots() ? end : 0;
+    out.next_slot = ids.size() == kSweptPerTurn ? static_cast<uint32_t>(ids.back()) : 0;
     return out;
 }
 

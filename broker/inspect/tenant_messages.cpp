@@ -33,6 +33,17 @@ std::vector<cluster::BodyId> page_of_bodies(std::vector<cluster::BodyId> bodies,
     return bodies;
 }
 
+// Returns the next sessions that may keep a message or a grant of a tenant other than their own.
+std::vector<SessionId> page_of_sessions(const cluster::ShardRunner& shard, SessionId after) {
+    std::vector<SessionId> page = shard.state().sessions_keeping(
+        cluster::ShardState::Keeping::OutsideTenants, after, kSearchedSessions);
+    shard.kept_qos0().add_sessions(after, kSearchedSessions, page);
+    std::ranges::sort(page);
+    page.erase(std::ranges::unique(page).begin(), page.end());
+    page.resize(std::min<std::size_t>(page.size(), kSearchedSessions));
+    return page;
+}
+
 }  // namespace
 
 bool TenantMessageSearch::done() const {
@@ -181,9 +192,15 @@ Status TenantMessageSearch::read_outbox(const cluster::ShardState& state) {
 // Place::holder is the last session that is finished.
 Status TenantMessageSearch::read_sessions(const cluster::ShardRunner& shard) {
     for (;;) {
-        const auto page = shard.state().sessions(SessionId(place_.holder()), kSearchedSessions);
+        const std::vector<SessionId> page = page_of_sessions(shard, SessionId(place_.holder()));
         if (page.empty()) return {};
-        for (const cluster::SessionView& session : page) {
+        for (const SessionId id : page) {
+            const auto found = shard.state().session(id);
+            if (!found) {
+                place_.set_holder(id.value());
+                continue;
+            }
+            const cluster::SessionView& session = *found;
             // The session that was being read may have ended since.
             if (session.id.value() != place_.reading()) {
                 place_.set_reading(session.id.value());

@@ -1,5 +1,6 @@
 // `TenantMessageSearch`: finds the messages of some tenants' topics that a shard keeps outside the
-// tenants' own sessions and groups. It reads each message, since no index knows their topics.
+// tenants' own sessions and groups. It reads each message, since no index knows their topics. It
+// passes over the sessions that keep none.
 //
 // Delayed messages, dead letters and the outbox are always read, because a removal deletes them or
 // waits for them. The queues, wills and receipts of others are read if the question says `search`.

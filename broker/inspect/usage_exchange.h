@@ -1,28 +1,22 @@
-// Finds out what the tenants use in the whole cluster. In each round it counts this node's share,
-// asks the other nodes for their last counts, and settles each usage with the sums.
+// Finds out what the tenants use in the whole cluster. About once a second it reads what has
+// changed on this node, asks the other nodes for their parts, and settles the sums; see UsageSums.
 //
-// A round begins about once a second, or less often if it would take more than a twentieth of a
-// worker's time. There is none without tenants.
-//
-// Thread: start() and supervise() on the main one, the rest on any; rounds have their own. Owner:
-// the broker, which stops it before the cluster. Errors: a node that does not answer counts as
-// empty, and the report names it.
+// Thread: start() and stop() on the main one, the rest on any; rounds have their own. Owner: the
+// broker, which stops it before the cluster. Errors: a node that does not answer counts as empty,
+// and the report names it.
 #pragma once
 
-#include <atomic>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <mutex>
-#include <string>
 #include <vector>
 
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/admin/node_asker.h"
-#include "broker/auth/work_pool.h"
 #include "broker/tenants/tenant_report.h"
-#include "broker/tenants/usage_table.h"
+#include "broker/tenants/usage_sums.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -30,40 +24,32 @@ class UsageExchange {
   public:
     UsageExchange(cluster::Cluster& cluster, UsageTable& table, NodeDoor door);
 
-    // Counts this node's share before the first client comes, so that a restart frees no quota.
-    void start() { run_round(Round::Alone); }
-    void supervise();
+    // Reads this node's share before the first client comes, so that a restart frees no quota.
+    void start();
     void stop() { thread_.stop(); }
 
-    [[nodiscard]] v1::TenantUsagePart part() const;
+    // See UsageSums::part.
+    [[nodiscard]] v1::TenantUsagePart part(uint64_t since) const;
     // Never null.
     [[nodiscard]] std::shared_ptr<const TenantReport> report() const;
 
   private:
     enum class Round : uint8_t { Alone, WithOthers };
     using Clock = std::chrono::steady_clock;
-    struct Share;
-    struct Others;
 
     void run_round(Round round);
-    void read_usages(const TenantTable& tenants, std::vector<Share>& shares);
-    void offer(const TenantTable& tenants, const std::vector<Share>& shares);
-    void ask_others(TenantReport& report, std::vector<Others>& others) const;
-    // `complete`: see TenantCensus.
-    static UsageTotals settle(const Tenant& tenant, const Share& own, Others others, bool complete);
+    // Returns the nodes that did not answer.
+    [[nodiscard]] std::vector<uint32_t> ask_others();
 
     cluster::Cluster& cluster_;
     UsageTable& table_;
     const NodeAsker nodes_;
-    std::atomic<bool> busy_{false};
-    // These three belong to the round while busy_, and otherwise to the main thread.
-    Clock::time_point next_round_;
+    UsageSums sums_;
     Clock::time_point read_at_;
-    std::map<std::string, TenantUsage::Reading, std::less<>> readings_;
-    mutable std::mutex mutex_;  // guards the next two
-    v1::TenantUsagePart part_;
+    uint64_t followed_ = 0;     // the version of the tenants that all replicas have followed
+    mutable std::mutex mutex_;  // guards the report
     std::shared_ptr<const TenantReport> report_ = std::make_shared<const TenantReport>();
-    WorkPool thread_{"tenant-usage", 1, 4};  // last: its tasks use the rest
+    PeriodicThread thread_{"tenant-usage", PeriodicThread::Priority::Low};
 };
 
 }  // namespace quorate::broker

@@ -273,7 +273,6 @@ void Broker::supervise() {
     supervise_rebalance();
     reconfigurer_->follow_rights();
     reconfigurer_->follow_orders();
-    usage_exchange_->supervise();
     tenant_marker_->supervise(credentials_->tenants().get());
     tenant_remover_->supervise(credentials_->tenants().get());
     event_warnings_.supervise(acl_->rules().get());

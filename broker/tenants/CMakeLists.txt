@@ -1,1 +1,1 @@
-target_sources(broker_edge PRIVATE tenant_usage.cpp usage_table.cpp)
+target_sources(broker_edge PRIVATE tenant_usage.cpp usage_sums.cpp usage_table.cpp)

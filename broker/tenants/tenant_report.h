@@ -1,10 +1,11 @@
-// `TenantReport`: what every tenant uses in the whole cluster, as of one count.
+// `TenantReport`: what every tenant uses in the whole cluster, as of the last round.
 //
 // Thread: any; immutable once it is shared.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,7 @@ struct UsageTotals {
     uint64_t published_here = 0;  // on this node
     uint64_t refused_here = 0;
 
+    bool operator==(const UsageTotals&) const = default;
     // From 0 to 1, which means that more is refused, delayed or dropped. 0 without that quota.
     [[nodiscard]] double filled(const mqtt::TenantQuota& quota,
                                 const mqtt::TenantQuotas& limits) const {
@@ -42,13 +44,10 @@ struct UsageTotals {
 
 struct TenantReport {
     std::shared_ptr<const TenantTable> tenants;  // null: none exists
-    std::vector<UsageTotals> uses;               // in its order
-    std::vector<uint32_t> missing_nodes;         // whose connections and shards are not counted
-
-    [[nodiscard]] UsageTotals use_of(std::string_view name) const {
-        const Tenant* const tenant = tenants != nullptr ? tenants->find(name) : nullptr;
-        return tenant != nullptr ? uses[tenants->index_of(*tenant)] : UsageTotals();
-    }
+    std::vector<uint32_t> missing_nodes{};       // whose connections and shards are not counted
+    std::function<UsageTotals(std::string_view name)> use_of = [](std::string_view) {
+        return UsageTotals();
+    };
 };
 
 }  // namespace quorate::broker

@@ -19,9 +19,10 @@ void TenantUsage::set_quotas(const mqtt::TenantQuotas& quotas) {
     update_publish_cost();
 }
 
-void TenantUsage::settle(Elsewhere elsewhere) {
+void TenantUsage::settle(Elsewhere elsewhere, const UsageTotals& totals) {
     const std::lock_guard lock(mutex_);
     elsewhere_ = std::move(elsewhere);
+    totals_ = totals;
     update_publish_cost();
 }
 
@@ -30,14 +31,22 @@ void TenantUsage::update_publish_cost() {
     publish_cost_ns_.store(rate > 0 ? static_cast<int64_t>(1e9 / rate) : 0, kAnyOrder);
 }
 
-TenantUsage::Reading TenantUsage::read() const {
+void TenantUsage::list() {
+    if (listed_.exchange(true)) return;
+    const std::lock_guard lock(changed_.mutex);
+    changed_.names.push_back(name_);
+}
+
+TenantUsage::Reading TenantUsage::read() {
+    listed_ = false;
     const std::lock_guard lock(mutex_);
-    return {connections_.size(),
-            published_.load(kAnyOrder),
-            waits_.load(kAnyOrder),
-            refused_.load(kAnyOrder),
-            retained_,
-            retained_bytes_};
+    return {connections_.size(), published_,      waits_, refused_,
+            retained_,           retained_bytes_, held_,  led_};
+}
+
+UsageTotals TenantUsage::totals() const {
+    const std::lock_guard lock(mutex_);
+    return totals_;
 }
 
 std::vector<uint64_t> TenantUsage::clients() const {
@@ -46,12 +55,8 @@ std::vector<uint64_t> TenantUsage::clients() const {
     all.reserve(connections_.size());
     for (const auto& each : connections_)
         all.push_back(each.first);
+    std::ranges::sort(all);
     return all;
-}
-
-bool TenantUsage::has_sessions() const {
-    const std::lock_guard lock(mutex_);
-    return sessions_ != 0;
 }
 
 bool TenantUsage::enter(uint64_t client) {
@@ -64,22 +69,27 @@ bool TenantUsage::enter(uint64_t client) {
         return false;
     }
     ++connections_[client];
+    note_change();
     return true;
 }
 
 void TenantUsage::leave(uint64_t client) {
     const std::lock_guard lock(mutex_);
     if (--connections_.at(client) == 0) connections_.erase(client);
+    note_change();
 }
 
-void TenantUsage::sessions_changed(int difference) {
+void TenantUsage::stored_changed(const cluster::StoredUsage& change, int64_t held, int64_t led) {
     const std::lock_guard lock(mutex_);
-    sessions_ += difference;
+    held_.add(change, held);
+    led_.add(change, led);
+    delayed_bytes_.store(static_cast<uint64_t>(held_.delayed_bytes), kAnyOrder);
+    note_change();
 }
 
 bool TenantUsage::sessions_full() const {
     const std::lock_guard lock(mutex_);
-    return exceeds_quota(sessions_ + static_cast<int64_t>(elsewhere_.sessions) + 1,
+    return exceeds_quota(held_.sessions + static_cast<int64_t>(elsewhere_.sessions) + 1,
                          quotas_.sessions);
 }
 
@@ -103,6 +113,7 @@ bool TenantUsage::may_retain(uint64_t bytes, std::optional<uint64_t> replaced) {
     }
     retained_ += messages;
     retained_bytes_ += growth;
+    note_change();
     return true;
 }
 

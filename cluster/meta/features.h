@@ -32,6 +32,7 @@ enum class Feature : uint32_t {
     KeptMessages = 18,     // ShardRules::KeptMessages, and the defaults of queues that go with it
     ClosedRights = 18,     // tombstones, the mark of a tenant, and grants that shards check
     Revisions = 18,        // of definitions, with the command ChangeDefinitions
+    UsageChanges = 18,     // nodes ask each other only for the changes of the tenants' usage
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -740,9 +740,8 @@ std::vector<link::LinkState> Cluster::links() const {
     return impl_->nodes->link_states();
 }
 
-void Cluster::set_tenant_totals(std::map<uint64_t, uint64_t> totals,
-                                const std::map<uint64_t, uint64_t>& held) {
-    impl_->budgets->rounds().set_tenant_totals(std::move(totals), held);
+void Cluster::set_tenant_totals(const std::vector<TenantTotal>& changed) {
+    impl_->budgets->rounds().set_tenant_totals(changed);
 }
 
 const UserTally* Cluster::tally() const {

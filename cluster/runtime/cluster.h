@@ -279,8 +279,7 @@ class Cluster {
     // What each user has; null: not counted. Thread: any.
     [[nodiscard]] const UserTally* tally() const;
     // See TrimRounds::set_tenant_totals. Thread: any.
-    void set_tenant_totals(std::map<uint64_t, uint64_t> totals,
-                           const std::map<uint64_t, uint64_t>& held);
+    void set_tenant_totals(const std::vector<TenantTotal>& changed);
     // Why this node should be sent no clients, for people; empty: it should. A group is unsound or
     // not led, the disk is full, or among other nodes: no quorum, suspended. There a shard without
     // a leader does not count, since no other node could serve it either. Thread: any.

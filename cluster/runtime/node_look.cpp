@@ -131,6 +131,14 @@ void NodeLook::on_groups(const std::function<void(Group&)>& visit) const {
     });
 }
 
+void NodeLook::follow_tenants() const {
+    on_workers([this](WorkerId worker) {
+        for (const auto& shard : shards_) {
+            if (shard->services().id() == worker) shard->follow_tenants();
+        }
+    });
+}
+
 bool NodeLook::post(WorkerId worker, ReadReplicas read) const {
     Task task([this, worker, held = std::move(read)] {
         std::vector<const Group*> replicas;

@@ -112,6 +112,9 @@ class NodeLook {
     // Begins to hand the group to its voter on that node. Errors: NotLeader; as Group::transfer.
     [[nodiscard]] Status hand_over(GroupId id, NodeId to) const;
 
+    // Has every replica count the retained messages of the tenants that have come or gone.
+    void follow_tenants() const;
+
     [[nodiscard]] uint32_t workers() const { return host_.workers(); }
     // Calls `read` on the worker with its replicas, and does not wait for that. False: the worker's
     // mailbox is full.

@@ -21,6 +21,7 @@ void DelayedMessages::insert(Entry entry, const DelayedHolder& holder) {
     ++entry.holder->second.messages;
     entry.holder->second.bytes += entry.bytes;
     bytes_ += entry.bytes;
+    usage_.add(holder.tenant, {.queued_bytes = entry.bytes, .delayed_bytes = entry.bytes});
     digest_ += hash64(delayed_key(entry.key).view());
     entries_.insert(entry);
 }
@@ -39,6 +40,8 @@ void DelayedMessages::add(ClusterTime due, std::string_view flat, ShardId target
 
 void DelayedMessages::take(Entry entry, storage::StateBatch& batch) {
     bodies_.unpark(entry.key.body, entry.bytes);
+    const int64_t less = -int64_t{entry.bytes};
+    usage_.add(entry.holder->first.tenant, {.queued_bytes = less, .delayed_bytes = less});
     entry.holder->second.bytes -= entry.bytes;
     if (--entry.holder->second.messages == 0) holders_.erase(entry.holder);
     bytes_ -= entry.bytes;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "cluster/sessions/message_store.h"
+#include "cluster/topics/shard_usage.h"
 #include "proto/base/sorted_blocks.h"
 
 namespace quorate::cluster {
@@ -48,7 +49,7 @@ class DelayedMessages {
     };
     using Entries = SortedBlocks<Entry, KeyOf>;
 
-    explicit DelayedMessages(MessageStore& bodies) : bodies_(bodies) {}
+    DelayedMessages(MessageStore& bodies, ShardUsage& usage) : bodies_(bodies), usage_(usage) {}
 
     void add(ClusterTime due, std::string_view flat, ShardId target, const DelayedHolder& holder,
              storage::StateBatch& batch);
@@ -67,6 +68,7 @@ class DelayedMessages {
     void insert(Entry entry, const DelayedHolder& holder);
 
     MessageStore& bodies_;
+    ShardUsage& usage_;
     Entries entries_;
     Holders holders_;
     uint64_t bytes_ = 0;

@@ -63,6 +63,8 @@ void Outbox::account(const OutboxEntry& entry, bool added) {
         const auto group = by_group_.try_emplace(entry.group).first;
         group->second.count(entry, added);
         if (group->second.entries == 0) by_group_.erase(group);
+        if (usage_ != nullptr)
+            usage_->add_to_group(entry.group, added ? entry.bytes : -int64_t{entry.bytes});
     }
     if (entry.awaited == AwaitKey()) return;
     if (entry.is_will()) wills_.count(entry, added);

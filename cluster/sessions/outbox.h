@@ -30,6 +30,7 @@
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/topics/destination.h"
+#include "cluster/topics/shard_usage.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -76,7 +77,8 @@ class Outbox {
         bool operator==(const Usage&) const = default;
     };
 
-    Outbox(ShardId source, const Limits& limits) : source_(source), limits_(limits) {}
+    Outbox(ShardId source, const Limits& limits, ShardUsage* usage = nullptr)
+        : source_(source), limits_(limits), usage_(usage) {}
     void set_entries_max(uint64_t entries) { limits_.entries_max = entries; }
 
     // From now on entries for connections take no room, and picks leave half of it to others.
@@ -185,6 +187,7 @@ class Outbox {
 
     ShardId source_;
     Limits limits_;
+    ShardUsage* usage_;  // may be null
     Generation generation_{1};
     OutboxNumber floor_;
     std::map<OutboxTarget, Target> targets_;

@@ -53,6 +53,7 @@ class ReplayHolds {
     // Removes the mark, if any, of a queued message that was dropped. The session needs no hold.
     void dropped(SessionId session, MessageNumber number, storage::StateBatch& batch);
 
+    [[nodiscard]] const std::map<SessionId, Hold>& all() const { return holds_; }
     [[nodiscard]] bool empty() const { return holds_.empty(); }
     [[nodiscard]] uint64_t held() const { return held_; }
     [[nodiscard]] uint64_t marks() const { return marks_; }

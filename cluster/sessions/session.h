@@ -47,6 +47,9 @@
 namespace quorate::cluster {
 
 inline constexpr std::string_view kConnectorIdPrefix = "$connector/";
+// A queue with so many messages or bytes is a backlog, of which an operator is told.
+inline constexpr uint64_t kOfflineBacklogMessages = 1000;
+inline constexpr uint64_t kOfflineBacklogBytes = 16ULL << 20U;
 
 struct Will {
     BodyId body;
@@ -198,7 +201,9 @@ struct Session {
     bool end_on_detach = false;  // an administrator ended it while it was connected
     bool will_held : 1 = false;  // see Detached::hold_will_s
     bool of_tenant : 1 = false;  // see Attach::of_tenant
-    uint8_t dirty = 0;           // bits of SessionTable
+    bool keeps : 1 = false;      // these two say which lists of SessionTable have it
+    bool backlogged : 1 = false;
+    uint8_t dirty = 0;  // bits of SessionTable
     uint32_t expiry_s = 0;
     Epoch epoch;
     HeapOptional<Attachment> attachment;

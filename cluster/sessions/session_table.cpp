@@ -27,7 +27,7 @@ StateKey entry_key(SessionId id, MessageNumber number) {
 }  // namespace
 
 SessionTable::~SessionTable() {
-    if (users_ == nullptr && tenants_ == nullptr) return;
+    if (users_ == nullptr) return;
     for (const auto& session : index_.all())
         count(*session, -1);
 }
@@ -61,7 +61,7 @@ Session& SessionTable::create(const SessionName& name, bool durable) {
     }
     ASSERT(find(name.client_id) == nullptr, "two sessions with one client id");
     index_.add(std::move(owned));
-    count(session, 1);
+    enroll(session, true);
     mark(session, kRecord);
     return session;
 }
@@ -74,10 +74,40 @@ void SessionTable::give(Session& session, std::string_view identity) {
 }
 
 void SessionTable::count(const Session& session, int difference) {
-    if (session.of_tenant && tenants_ != nullptr)
-        tenants_->sessions_changed(session.own_name().tenant, difference);
     if (users_ == nullptr || session.identity.empty()) return;
     users_->changed(UserCounts::Of::Sessions, hash64(session.identity), difference);
+}
+
+void SessionTable::enroll(const Session& session, bool added) {
+    count(session, added ? 1 : -1);
+    // A client outside the tenants may have such an ID too, while no tenant has that name.
+    const auto name = mqtt::split_tenant_name(session.client_id.view());
+    if (!name) return;
+    names_.change(mqtt::tenant_root(name->tenant), session.id.value(), added);
+    if (session.of_tenant) usage_.add(name->tenant, {.sessions = added ? 1 : -1});
+}
+
+bool SessionTable::keeps_something(const Session& session) {
+    if (session.will || (session.waiting && session.waiting->will)) return true;
+    const DurableState* const durable = session.durable.get();
+    return durable != nullptr && (durable->queue.span() > 0 || durable->flow.cap != 0 ||
+                                  (durable->gateway && durable->gateway->will));
+}
+
+bool SessionTable::has_backlog(const Session& session) {
+    return !session.attached() && session.durable &&
+           (session.durable->queue.messages() >= kOfflineBacklogMessages ||
+            session.durable->queue.bytes() >= kOfflineBacklogBytes);
+}
+
+void SessionTable::list(Session& session, bool keeps, bool backlogged) {
+    const auto set = [&session](Ids& ids, bool listed) {
+        listed ? (void)ids.insert(session.id) : (void)ids.erase(session.id);
+    };
+    if (keeps != session.keeps) set(session.of_tenant ? keeping_in_tenants_ : keeping_, keeps);
+    if (backlogged != session.backlogged) set(backlogged_, backlogged);
+    session.keeps = keeps;
+    session.backlogged = backlogged;
 }
 
 void SessionTable::count_slots(Session& session) {
@@ -88,7 +118,8 @@ void SessionTable::count_slots(Session& session) {
 
 void SessionTable::erase(Session& session, storage::StateBatch& batch) {
     if (session.attached()) detach(session);
-    count(session, -1);
+    enroll(session, false);
+    list(session, false, false);
     batch.remove(session_key(Family::Session, session.id).view());
     if (session.durable) {
         const SessionId id = session.id;
@@ -105,6 +136,7 @@ void SessionTable::erase(Session& session, storage::StateBatch& batch) {
                                {from, queue.next().value() - from});
         }
         for (const auto& [filter, subscription] : session.durable->subscriptions) {
+            index_filter(session, filter, false);
             batch.remove(session_key(Family::Subscription, id).last_text(filter).view());
         }
         for (const auto& [filter, replay] : session.durable->replays) {
@@ -185,6 +217,10 @@ void SessionTable::free_queue(Session& session, bool now, storage::StateBatch& b
 
 void SessionTable::write(Session& session, storage::StateBatch& batch) {
     const uint8_t dirty = std::exchange(session.dirty, uint8_t{0});
+    // A connected session stays listed, so that its messages do not move it in and out.
+    const bool stays = session.keeps && session.attached();
+    if (!stays || (dirty & kRecord) != 0)
+        list(session, stays || keeps_something(session), has_backlog(session));
     if ((dirty & kRecord) != 0) {
         batch.put_with(session_key(Family::Session, session.id).view(),
                        [&](RecordWriter& out) { write_session(out, session); });
@@ -278,7 +314,7 @@ bool SessionTable::load_session(SessionId id, std::string_view value, MessageSto
         ++attached_;
     }
     index_.add(std::move(owned));
-    count(session, 1);
+    enroll(session, true);
     return true;
 }
 
@@ -379,6 +415,7 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         timers.restore(session->will_due_at, TimerKind::Will, id);
         timers.restore(session->takeover_at, TimerKind::Takeover, id);
         timers.restore(session->purge_at, TimerKind::QueuePurge, id);
+        list(*session, keeps_something(*session), false);
         if (!session->durable) continue;
         if (session->sleeping() && !mutated(RuleMutant::SleepTimerNotLoaded))
             timers.restore(session->gateway()->sleep_until, TimerKind::Sleep, id);
@@ -386,6 +423,9 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         if (!queue.finish_restore())
             return corrupt_record("session", session_key(Family::Cursor, session->id).view());
         count_slots(*session);
+        list(*session, keeps_something(*session), has_backlog(*session));
+        for (const auto& [filter, subscription] : session->durable->subscriptions)
+            index_filter(*session, filter, true);
         if (!session->durable->shares.empty()) sharing_.insert(session->id);
         if (session->attached()) queue.attach(session->attachment->receive_maximum);
     }

@@ -18,10 +18,12 @@
 #include "cluster/sessions/session.h"
 #include "cluster/sessions/session_index.h"
 #include "cluster/sessions/timers.h"
-#include "cluster/topics/usage_tracker.h"
+#include "cluster/topics/shard_usage.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
+#include "proto/base/sorted_blocks.h"
+#include "proto/mqtt/prefix_index.h"
 
 namespace quorate::storage {
 class StateBatch;
@@ -36,9 +38,13 @@ class SessionTable {
   public:
     enum Dirty : uint8_t { kRecord = 1, kCursor = 2, kReceived = 4 };
 
-    // Either may be null: nobody asks.
-    explicit SessionTable(UserCounts* users = nullptr, UsageTracker* tenants = nullptr)
-        : users_(users), tenants_(tenants) {}
+    struct Itself {
+        SessionId operator()(SessionId id) const { return id; }
+    };
+    using Ids = SortedBlocks<SessionId, Itself>;
+
+    // `users` may be null: nobody asks.
+    SessionTable(UserCounts* users, ShardUsage& usage) : users_(users), usage_(usage) {}
     ~SessionTable();
     SessionTable(const SessionTable&) = delete;
     SessionTable& operator=(const SessionTable&) = delete;
@@ -66,6 +72,25 @@ class SessionTable {
     // and id.
     [[nodiscard]] std::vector<SessionId> held_by(Incarnation incarnation, std::size_t max) const;
     [[nodiscard]] std::vector<Incarnation> incarnations() const;
+
+    // Its queue, or what it has suspended, has grown by so many bytes.
+    void count_queued(const Session& session, int64_t bytes) {
+        if (session.of_tenant) [[unlikely]]
+            usage_.add_to_session(session.id, bytes, [&] { return session.own_name().tenant; });
+    }
+    // It has gained or lost the subscription.
+    void index_filter(const Session& session, std::string_view filter, bool added) {
+        if (!session.of_tenant) names_.change_filter(filter, session.id.value(), added);
+    }
+    // It has the client IDs under a tenant's root, and the filters of sessions outside tenants.
+    [[nodiscard]] const mqtt::PrefixIndex& names() const { return names_; }
+    // These two are as of the last end_entry(). The first has all that have a will, an entry in the
+    // queue or a cap, and connected ones that have had that.
+    [[nodiscard]] const Ids& keeping(bool of_tenant) const {
+        return of_tenant ? keeping_in_tenants_ : keeping_;
+    }
+    // Those that are away, and whose queues hold a backlog; see kOfflineBacklogMessages.
+    [[nodiscard]] const Ids& backlogged() const { return backlogged_; }
 
     void mark(Session& session, uint8_t dirty);
     // `free_queue`: remove what was acknowledged now, whatever little it is (the session went
@@ -115,6 +140,11 @@ class SessionTable {
     friend class ShardInvariants;
     void write(Session& session, storage::StateBatch& batch);
     void count(const Session& session, int difference);
+    // It has entered or left the table.
+    void enroll(const Session& session, bool added);
+    [[nodiscard]] static bool keeps_something(const Session& session);
+    [[nodiscard]] static bool has_backlog(const Session& session);
+    void list(Session& session, bool keeps, bool backlogged);
     void count_slots(Session& session);
     [[nodiscard]] bool load_session(SessionId id, std::string_view value, MessageStore& bodies);
     [[nodiscard]] static bool load_entry(Session& session, uint64_t number, std::string_view value,
@@ -127,10 +157,14 @@ class SessionTable {
     [[nodiscard]] static bool load_topic(Session& session, uint16_t id, std::string_view value);
 
     UserCounts* users_;
-    UsageTracker* tenants_;
+    ShardUsage& usage_;
     SessionId next_id_{1};
     MessageNumber first_number_{1};
     SessionIndex index_;
+    mqtt::PrefixIndex names_;
+    Ids keeping_;
+    Ids keeping_in_tenants_;
+    Ids backlogged_;
     std::set<SessionId> sharing_;
     std::set<std::pair<Incarnation, SessionId>> held_;
     std::vector<SessionId> dirty_;

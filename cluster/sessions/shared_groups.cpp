@@ -138,6 +138,7 @@ void SharedGroups::count(SharedGroup& group, const GroupMessage& message, bool a
     const auto change = [added](uint64_t& sum, uint64_t by) { sum = added ? sum + by : sum - by; };
     change(group.bytes, message.bytes);
     change(messages_, 1);
+    usage_.add_to_group(group.name, added ? message.bytes : -int64_t{message.bytes});
     if (!group.is_spread()) return;
     change(spread_bytes_, message.bytes);
     change(spread_messages_, 1);

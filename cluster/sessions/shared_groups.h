@@ -24,6 +24,7 @@
 #include "cluster/sessions/timers.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/group_parts.h"
+#include "cluster/topics/shard_usage.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 
@@ -73,6 +74,8 @@ struct SharedGroup {
 
 class SharedGroups {
   public:
+    explicit SharedGroups(ShardUsage& usage) : usage_(usage) {}
+
     [[nodiscard]] SharedGroup* find(std::string_view name);
     [[nodiscard]] const SharedGroup* find(std::string_view name) const;
     [[nodiscard]] SharedGroup* find(uint64_t id);
@@ -124,6 +127,7 @@ class SharedGroups {
     friend class ShardInvariants;
     void count(SharedGroup& group, const GroupMessage& message, bool added);
 
+    ShardUsage& usage_;
     std::map<std::string, SharedGroup, std::less<>> groups_;
     std::map<uint64_t, SharedGroup*> by_id_;
     std::vector<std::string> dirty_;

@@ -391,6 +391,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
              discarded(session.client_id.view(), durable.queue.messages()));
         queued_messages_ -= durable.queue.messages();
         queued_bytes_ -= durable.queue.bytes();
+        sessions_.count_queued(session, -static_cast<int64_t>(durable.queue.bytes()));
         durable.queue.for_each(MessageNumber(), [this](MessageNumber, const QueuedMessage& entry) {
             if (!device_commands_.empty())
                 end_device_command(entry.body, Ending::reason_of(DropReason::SessionEnded));

@@ -237,9 +237,9 @@ std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,
                                  std::vector<Holding>& out) const {
     std::size_t steps = 0;
     if (!cursor.group) {
-        for (const Session* session : impl_->sessions_.ordered(cursor.session, steps_max)) {
-            cursor.session = session->id;
-            steps += impl_->add_holdings(*session, out);
+        for (const SessionId id : sessions_keeping(Keeping::Anything, cursor.session, steps_max)) {
+            cursor.session = id;
+            steps += impl_->add_holdings(*impl_->sessions_.find(id), out);
             if (steps >= steps_max) return steps;
         }
     }

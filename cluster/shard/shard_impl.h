@@ -55,13 +55,14 @@ class ShardState::Impl {
     ShardOptions options_;
     const storage::StateStore* store_ = nullptr;
     ClusterTime now_;
+    ShardUsage usage_{options_.tenants};
     Producers producers_;
     MessageStore bodies_;
     SessionTable sessions_;
     SubscriptionIndex subscriptions_;
     Outbox outbox_;
     RepeatFilters repeats_;
-    SharedGroups groups_;
+    SharedGroups groups_{usage_};
     RouteTable routes_;
     RetainedTable retained_;
     Timers timers_;
@@ -82,7 +83,7 @@ class ShardState::Impl {
     SuspendedMessages suspended_;
     SessionGrants grants_;
     DeadLetters dead_letters_;
-    DelayedMessages delayed_{bodies_};
+    DelayedMessages delayed_{bodies_, usage_};
     DeviceCommands device_commands_;
     Histories histories_;
     TimelineTable timelines_;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,6 +36,8 @@ class ShardInvariants {
         check_device_commands();
         check_retained();
         check_routes();
+        check_lists();
+        check_usage();
         // These two need what all the others have gathered.
         check_bodies();
         check_timers();
@@ -595,6 +598,70 @@ class ShardInvariants {
                 "they are miscounted");
         for (const auto& [topic, writer] : table.writers_)
             require(table.topics_.contains(topic), "a writer has outlived its message");
+    }
+
+    void check_lists() {
+        const SessionTable& table = shard_.sessions_;
+        mqtt::PrefixIndex names;
+        std::size_t listed = 0;
+        table.for_each([&](const Session& session) {
+            about("session", session.client_id.view());
+            const bool keeps = SessionTable::keeps_something(session);
+            require(session.keeps == table.keeping(session.of_tenant).contains(session.id) &&
+                        (session.keeps == keeps || (session.keeps && session.attached())),
+                    "a search for messages would be misled about it");
+            require(session.backlogged == SessionTable::has_backlog(session) &&
+                        session.backlogged == table.backlogged().contains(session.id),
+                    "a search for backlogs would be misled about it");
+            listed += (session.keeps ? 1U : 0U) + (session.backlogged ? 1U : 0U);
+            if (const auto name = mqtt::split_tenant_name(session.client_id.view()))
+                names.change(mqtt::tenant_root(name->tenant), session.id.value(), true);
+            if (!session.durable || session.of_tenant) return;
+            for (const auto& [filter, subscription] : session.durable->subscriptions)
+                names.change_filter(filter, session.id.value(), true);
+        });
+        about("sessions");
+        require(listed == table.keeping(false).size() + table.keeping(true).size() +
+                              table.backlogged().size(),
+                "one that has ended is still listed");
+        require(names == table.names(), "the index of their names is not theirs");
+    }
+
+    // Counts in full what ShardUsage counts as it changes.
+    void check_usage() {
+        const ShardUsage& kept = shard_.usage_;
+        std::map<std::string_view, StoredUsage> found;
+        const auto add_queued = [&found](std::string_view tenant, uint64_t bytes) {
+            if (bytes > 0) found[tenant].queued_bytes += static_cast<int64_t>(bytes);
+        };
+        shard_.sessions_.for_each([&](const Session& session) {
+            if (!session.of_tenant) return;
+            ++found[session.own_name().tenant].sessions;
+            if (session.durable)
+                add_queued(session.own_name().tenant, shard_.queue_of(session).bytes);
+        });
+        for (const auto& [name, group] : shard_.groups_.all())
+            add_queued(mqtt::tenant_of_share_name(name), group.bytes);
+        shard_.outbox_.for_each([&](const OutboxEntry& entry) {
+            add_queued(mqtt::tenant_of_share_name(entry.group), entry.bytes);
+        });
+        for (const DelayedMessages::Entry& entry : shard_.delayed_.all())
+            found[entry.holder->first.tenant].add(
+                {.queued_bytes = entry.bytes, .delayed_bytes = entry.bytes});
+        for (const auto& [topic, retained] : shard_.retained_.topics_) {
+            if (kept.owner_of_ && !retained.exempt)
+                found[kept.owner_of_(topic)].add({.retained = 1, .retained_bytes = retained.bytes});
+        }
+        found.erase("");
+        for (const auto& [tenant, counts] : kept.tenants_) {
+            if (tenant.empty()) continue;
+            about("tenant", tenant);
+            const auto counted = found.extract(tenant);
+            require(counts.now == (counted ? counted.mapped() : StoredUsage()),
+                    "its usage is miscounted");
+        }
+        about("tenants");
+        require(found.empty(), "the usage of one is not counted");
     }
 
     void check_routes() {

@@ -326,6 +326,7 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
         ++session.gateway()->queued_qos0;
     ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;
+    sessions_.count_queued(session, bytes);
     if (body.value() == 0) inline_bytes_ += bytes;
     if (queue.attached()) {
         ++connected_messages_;
@@ -360,6 +361,7 @@ QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber numbe
         --session.gateway()->queued_qos0;
     ages_.remove(entry.queued_at_s);
     queued_bytes_ -= entry.bytes;
+    sessions_.count_queued(session, -int64_t{entry.bytes});
     if (entry.body.value() == 0) inline_bytes_ -= entry.bytes;
     if (session.durable->queue.attached()) {
         --connected_messages_;

@@ -321,16 +321,44 @@ std::vector<SessionView> ShardState::sessions(SessionId after, uint32_t max) con
     return out;
 }
 
-SessionId ShardState::tenant_sessions(SessionId after, uint32_t max,
-                                      const VisitTenantSession& visit) const {
-    const std::vector<const Session*> page = impl_->sessions_.ordered(after, max);
-    for (const Session* session : page) {
-        if (!session->of_tenant) continue;
-        const SuspendedMessages::Backlog* aside = impl_->suspended_.find(session->id);
-        visit(session->own_name().tenant, (session->durable ? session->durable->queue.bytes() : 0) +
-                                              (aside != nullptr ? aside->bytes : 0));
+std::vector<SessionId> ShardState::sessions_under(std::span<const std::string> prefixes,
+                                                  SessionId after, uint32_t max) const {
+    std::vector<SessionId> out;
+    for (const uint64_t id : impl_->sessions_.names().find(prefixes, after.value(), max))
+        out.emplace_back(id);
+    return out;
+}
+
+std::vector<SessionId> ShardState::sessions_keeping(Keeping what, SessionId after,
+                                                    std::size_t max) const {
+    std::vector<SessionId> out;
+    const auto add = [&](const auto& sorted) {
+        std::size_t left = max;
+        for (auto at = sorted.upper_bound(after); at != sorted.end() && left > 0; ++at, --left) {
+            if constexpr (requires { at->first; }) {
+                if (impl_->sessions_.find(at->first) != nullptr) out.push_back(at->first);
+            } else {
+                out.push_back(*at);
+            }
+        }
+    };
+    add(impl_->holds_.all());
+    add(impl_->suspended_.all());
+    if (what == Keeping::Backlog) {
+        add(impl_->sessions_.backlogged());
+    } else {
+        add(impl_->sessions_.keeping(false));
+        add(impl_->dead_letters_.all());
     }
-    return page.size() == max ? page.back()->id : SessionId();
+    if (what == Keeping::OutsideTenants) add(impl_->grants_.all());
+    if (what == Keeping::Anything) {
+        add(impl_->sessions_.keeping(true));
+        add(impl_->histories_.all());
+    }
+    std::ranges::sort(out);
+    out.erase(std::ranges::unique(out).begin(), out.end());
+    out.resize(std::min(out.size(), max));
+    return out;
 }
 
 std::vector<SubscriptionView> ShardState::subscriptions(SessionId id) const {
@@ -648,9 +676,9 @@ std::pair<std::string_view, uint32_t> ShardState::retained_from(std::string_view
     return impl_->retained_.first_from(from, impl_->message_time(leader_now));
 }
 
-std::string ShardState::walk_retained(std::string_view from, uint32_t max,
+std::string ShardState::walk_retained(const TopicRange& range, uint32_t max,
                                       const RetainedTable::Walk& visit) const {
-    return impl_->retained_.walk(from, max, visit);
+    return impl_->retained_.walk(range, max, visit);
 }
 
 bool ShardState::group_had(std::string_view group, const OutboxSource& source) const {

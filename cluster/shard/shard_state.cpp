@@ -54,10 +54,11 @@ ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
     : identity_(identity),
       options_(options),
       bodies_(options.tail_cache_bytes / 2),
-      sessions_(options.users, options.tenants),
+      sessions_(options.users, usage_),
       outbox_(identity.shard,
-              {options.outbox_entries_max, options.outbox_bytes_max, options.outbox_window}),
-      retained_({options.retained_max, options.retained_bytes_max}, options.users),
+              {options.outbox_entries_max, options.outbox_bytes_max, options.outbox_window},
+              &usage_),
+      retained_({options.retained_max, options.retained_bytes_max}, options.users, &usage_),
       tail_(options.tail_cache_bytes / 2) {
     ASSERT(identity.layout.shards > 0, "a layout without shards");
     sessions_.set_first_number(MessageNumber(options.first_number));
@@ -427,6 +428,7 @@ void ShardState::Impl::end_entry(storage::StateBatch& batch) {
         events_.write(out);
     });
     events_.set_wall_time(std::nullopt);
+    usage_.follow(retained_);
 }
 
 std::optional<ClusterTime> ShardState::Impl::next_deadline() const {
@@ -495,6 +497,10 @@ void ShardState::Impl::count_after_load() {
         if (!session->durable) continue;
         queued_messages_ += session->durable->queue.messages();
         queued_bytes_ += session->durable->queue.bytes();
+        const SuspendedMessages::Backlog* const aside = suspended_.find(session->id);
+        sessions_.count_queued(*session,
+                               static_cast<int64_t>(session->durable->queue.bytes() +
+                                                    (aside != nullptr ? aside->bytes : 0)));
         session->durable->queue.for_each({}, [this](MessageNumber, const QueuedMessage& entry) {
             ages_.add(entry.queued_at_s);
             if (entry.body.value() == 0) inline_bytes_ += entry.bytes;
@@ -511,6 +517,7 @@ void ShardState::Impl::count_after_load() {
 
 Status ShardState::Impl::load(const storage::StateStore& store) {
     store_ = &store;
+    usage_.follow(retained_);
     Status status = load_header(store);
     if (status.ok()) status = load_limits(store);
     if (status.ok()) status = load_clock(store);
@@ -615,6 +622,13 @@ Status ShardState::apply(ClusterTime now, std::string_view command, storage::Sta
 }
 void ShardState::end_entry(storage::StateBatch& batch) {
     impl_->end_entry(batch);
+}
+void ShardState::follow_tenants() {
+    impl_->usage_.follow(impl_->retained_);
+}
+void ShardState::set_usage_role(UsageRole role) {
+    follow_tenants();
+    impl_->usage_.set_role(role);
 }
 void ShardState::set_first_number(MessageNumber number) {
     impl_->sessions_.set_first_number(number);

@@ -353,6 +353,9 @@ class ShardState {
     // Writes what commands only marked as changed (cursors, lanes, time). Must be called after the
     // last command of each Raft entry, before the batch is written; the same on every replica.
     void end_entry(storage::StateBatch& batch);
+    // See ShardUsage. Every entry follows the tenants by itself.
+    void follow_tenants();
+    void set_usage_role(UsageRole role);
 
     // For an import, which builds a state before any replica has it.
     // Of the queues of sessions that are created from now on; it decides their packet identifiers.
@@ -448,10 +451,18 @@ class ShardState {
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.
     [[nodiscard]] std::vector<SessionView> sessions(SessionId after, uint32_t max) const;
-    // Visits the tenants' sessions among the same. Returns where to go on, or 0 behind the last.
-    using VisitTenantSession = std::function<void(std::string_view tenant, uint64_t queued_bytes)>;
-    [[nodiscard]] SessionId tenant_sessions(SessionId after, uint32_t max,
-                                            const VisitTenantSession& visit) const;
+    // These two page alike, but through an index. They may name a few sessions too many.
+    // Those with a client ID under one of the prefixes, and those outside tenants with such a
+    // filter. See mqtt::PrefixIndex.
+    [[nodiscard]] std::vector<SessionId> sessions_under(std::span<const std::string> prefixes,
+                                                        SessionId after, uint32_t max) const;
+    enum class Keeping : uint8_t {
+        Anything,        // that takes a part of a budget
+        OutsideTenants,  // a message of any kind, or a grant
+        Backlog,         // while it is away; see kOfflineBacklogMessages
+    };
+    [[nodiscard]] std::vector<SessionId> sessions_keeping(Keeping what, SessionId after,
+                                                          std::size_t max) const;
     // The flat will that an MQTT-SN client's CONNECT puts in force; empty: none. Reads the store.
     [[nodiscard]] Result<std::string> stored_will(SessionId session) const;
     // Nothing for a session without a queue.
@@ -586,7 +597,7 @@ class ShardState {
                                                                       ClusterTime leader_now) const;
     // See RetainedTable::walk.
     [[nodiscard]] std::string walk_retained(
-        std::string_view from, uint32_t max,
+        const TopicRange& range, uint32_t max,
         const std::function<void(std::string_view topic, uint32_t bytes, bool exempt)>& visit)
         const;
 

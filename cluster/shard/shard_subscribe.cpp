@@ -152,7 +152,10 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
         const bool early = mutated(RuleMutant::SubackEarly) && route.wanted <= before;
         if (early || same_qos) result.wait_for = RouteSerial();
     }
-    if (result.is_new) ++subscription_count_;
+    if (result.is_new) {
+        ++subscription_count_;
+        sessions_.index_filter(session, request.filter, true);
+    }
     durable.subscriptions[request.filter] = subscription;
     batch_->put_with(
         StateKey(Family::Subscription).u64(session.id.value()).last_text(request.filter).view(),
@@ -230,6 +233,7 @@ void ShardState::Impl::on(const Unsubscribe& body) {
         batch_->remove(
             StateKey(Family::Subscription).u64(session->id.value()).last_text(filter).view());
         set_replay(*session, filter, std::nullopt);
+        sessions_.index_filter(*session, filter, false);
         durable.subscriptions.erase(found);
         --subscription_count_;
         result.codes.push_back(mqtt::ReasonCode::Success);

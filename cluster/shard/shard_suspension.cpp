@@ -124,6 +124,7 @@ void ShardState::Impl::set_aside(Session& session, MessageNumber number, EntryRe
         bodies_.hold(entry.body);
     }
     arm_purge(session, entry.expires_at);
+    sessions_.count_queued(session, entry.bytes);
     suspended_.add(session.id, number, std::move(entry), message.view.topic, *batch_);
     settle(session, number, Ending::moved());
     session.durable->queue.advance();
@@ -208,6 +209,7 @@ void ShardState::Impl::release_suspended(Session& session, uint64_t steps) {
 
 void ShardState::Impl::restore_suspended(Session& session, MessageNumber number) {
     const EntryRecord entry = suspended_.take(session.id, number, *batch_);
+    sessions_.count_queued(session, -int64_t{entry.bytes});
     EnqueueResult counted;
     // A limit that was lowered meanwhile may drop it.
     if (append(session, entry, {}, counted) == MessageNumber() && !device_commands_.empty())
@@ -216,7 +218,9 @@ void ShardState::Impl::restore_suspended(Session& session, MessageNumber number)
 }
 
 void ShardState::Impl::end_suspended(Session& session, MessageNumber number, Ending why) {
-    const BodyId body = suspended_.take(session.id, number, *batch_).body;
+    const EntryRecord entry = suspended_.take(session.id, number, *batch_);
+    const BodyId body = entry.body;
+    sessions_.count_queued(session, -int64_t{entry.bytes});
     if (!device_commands_.empty()) end_device_command(body, why.reason());
     holds_.dropped(session.id, number, *batch_);
     bodies_.release(body);

@@ -156,6 +156,7 @@ void RetainedTable::add(const mqtt::MessageView& view, ClusterTime expires_at, u
     topics_.emplace(topic, retained);
     bytes_ += retained.bytes;
     count(retained, 1);
+    if (usage_ != nullptr && !retained.exempt) usage_->add_retained(topic, 1, bytes);
     if (retained.expires_at.value() != 0) expiring_.emplace(retained.expires_at, topic);
 }
 
@@ -166,6 +167,8 @@ void RetainedTable::forget(Topics::iterator at) {
         exempt_bytes_ -= at->second.bytes;
     }
     count(at->second, -1);
+    if (usage_ != nullptr && !at->second.exempt)
+        usage_->add_retained(at->first, -1, at->second.bytes);
     if (at->second.expires_at.value() != 0) expiring_.erase({at->second.expires_at, at->first});
     writers_.erase(at->first);
     topics_.erase(at);
@@ -271,11 +274,13 @@ std::pair<std::string_view, uint32_t> RetainedTable::first_from(std::string_view
     return {};
 }
 
-std::string RetainedTable::walk(std::string_view from, uint32_t max, const Walk& visit) const {
-    auto at = topics_.lower_bound(from);
-    for (; at != topics_.end() && max > 0; ++at, --max)
+std::string RetainedTable::walk(const TopicRange& range, uint32_t max, const Walk& visit) const {
+    for (auto at = topics_.lower_bound(range.from);
+         at != topics_.end() && (range.to.empty() || at->first < range.to); ++at) {
+        if (max-- == 0) return at->first;
         visit(at->first, at->second.bytes, at->second.exempt);
-    return at != topics_.end() ? at->first : std::string();
+    }
+    return {};
 }
 
 uint64_t RetainedTable::digest() const {

@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "cluster/topics/retained_writer.h"
+#include "cluster/topics/shard_usage.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -39,9 +40,10 @@ class RetainedTable {
     };
     using Visit = std::function<bool(const mqtt::MessageView&)>;
 
-    // `users` null: nobody asks.
-    explicit RetainedTable(const Limits& limits, UserCounts* users = nullptr)
-        : limits_(limits), users_(users) {}
+    // Either may be null: nobody asks.
+    explicit RetainedTable(const Limits& limits, UserCounts* users = nullptr,
+                           ShardUsage* usage = nullptr)
+        : limits_(limits), users_(users), usage_(usage) {}
     void set_topics_max(uint64_t topics) { limits_.topics_max = topics; }
     void set_bytes_max(uint64_t bytes) { limits_.bytes_max = bytes; }
     ~RetainedTable();
@@ -78,10 +80,10 @@ class RetainedTable {
     // See ShardState::retained_from.
     [[nodiscard]] std::pair<std::string_view, uint32_t> first_from(std::string_view from,
                                                                    ClusterTime now) const;
-    // Visits `max` topics of the index, from `from` on and with the expired ones. Returns the topic
+    // Visits `max` topics of the range, with the expired ones. Returns the topic
     // to go on from, which is empty behind the last.
     using Walk = std::function<void(std::string_view topic, uint32_t bytes, bool exempt)>;
-    [[nodiscard]] std::string walk(std::string_view from, uint32_t max, const Walk& visit) const;
+    [[nodiscard]] std::string walk(const TopicRange& range, uint32_t max, const Walk& visit) const;
 
     [[nodiscard]] uint64_t size() const { return topics_.size(); }
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
@@ -115,6 +117,7 @@ class RetainedTable {
 
     Limits limits_;
     UserCounts* users_;
+    ShardUsage* usage_;
     Topics topics_;  // in order, for scans
     std::set<std::pair<ClusterTime, std::string>> expiring_;
     std::map<std::string, RetainedWriter, std::less<>> writers_;  // of the messages that name one

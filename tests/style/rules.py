@@ -53,7 +53,7 @@ MAY_INCLUDE = {
                          "cluster/topics/destination.h", "cluster/topics/replay.h",
                          "cluster/topics/state_key.h", "cluster/topics/user_counts.h",
                          "cluster/topics/selector.h", "cluster/topics/group_parts.h",
-                         "cluster/topics/usage_tracker.h", "cluster/mutants.h"),
+                         "cluster/topics/shard_usage.h", "cluster/mutants.h"),
     "cluster/topics": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
                        "cluster/sessions/queue_limits.h", "cluster/mutants.h"),
     "cluster/history": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",

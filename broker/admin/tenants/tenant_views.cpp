@@ -201,12 +201,13 @@ void add_tenant_problem(const TenantReport& report, v1::OverviewReply& out) {
     std::size_t full = 0;
     std::string text;
     std::string_view first;
-    if (report.uses.empty()) return;
-    auto tenant = report.tenants->all().begin();
-    for (std::size_t at = 0; at < report.uses.size(); ++at, ++tenant) {
-        const mqtt::TenantRecord& record = tenant->record;
-        const mqtt::TenantQuota& quota = report.uses[at].fullest(record.quotas);
-        if (report.uses[at].filled(quota, record.quotas) < 1 || ++full > 1) continue;
+    if (report.tenants == nullptr) return;
+    for (const Tenant& tenant : report.tenants->all()) {
+        const mqtt::TenantRecord& record = tenant.record;
+        if (record.quotas == mqtt::TenantQuotas()) continue;
+        const UsageTotals use = report.use_of(record.name);
+        const mqtt::TenantQuota& quota = use.fullest(record.quotas);
+        if (use.filled(quota, record.quotas) < 1 || ++full > 1) continue;
         first = record.name;
         text = fmt::format("Tenant {} is at its quota {} of {}", record.name, quota.key,
                            record.quotas.*quota.field);

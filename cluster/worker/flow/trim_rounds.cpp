@@ -40,26 +40,42 @@ bool TrimRounds::totals_due() const {
            (watches_tenants_ && stored_ != budgets_.used(QueueBudget::Disk));
 }
 
-void TrimRounds::set_tenant_totals(std::map<uint64_t, uint64_t> totals,
-                                   const std::map<uint64_t, uint64_t>& held) {
+void TrimRounds::set_tenant_total(const TenantTotal& now, bool outdated) {
+    if (now.limit == 0 || now.limit < all_totals_[now.holder].limit) ceilings_.erase(now.holder);
+    now.limit == 0 ? (void)all_totals_.erase(now.holder) : (void)(all_totals_[now.holder] = now);
+    if (now.limit != 0 && now.held > now.limit / 2) {
+        if (std::exchange(tenant_totals_[now.holder], now.limit) != now.limit)
+            totals_changed_ = true;
+        recount_ = true;
+        return;
+    }
+    if (tenant_totals_.erase(now.holder) != 0) totals_changed_ = true;
+    // Otherwise a burst would count as what the tenant had when its total was set.
+    if (now.limit != 0 && !outdated) ceilings_[now.holder] = 0;
+}
+
+void TrimRounds::set_tenant_totals(const std::vector<TenantTotal>& changed) {
     const std::lock_guard lock(mutex_);
-    if (relearn_.exchange(false)) ceilings_.clear();
+    const bool relearn = relearn_.exchange(false);
+    if (relearn) ceilings_.clear();
     const bool outdated = held_outdated_.exchange(false);
-    std::erase_if(ceilings_, [&](const auto& each) {
-        const auto now = totals.find(each.first);
-        return now == totals.end() || now->second < all_totals_.at(each.first);
-    });
-    all_totals_ = totals;
-    std::erase_if(totals, [&](const auto& each) {
-        const bool has_room = held.at(each.first) <= each.second / 2;
-        // Otherwise a burst would count as what the tenant had when its total was set.
-        if (has_room && !outdated) ceilings_[each.first] = 0;
-        return has_room;
-    });
-    watches_tenants_ = !totals.empty();
-    if (watches_tenants_) recount_ = true;
-    totals_changed_ = totals_changed_ || totals != tenant_totals_;
-    tenant_totals_ = std::move(totals);
+    for (const TenantTotal& each : changed)
+        set_tenant_total(each, outdated);
+    if (outdated) {
+        ceilings_missing_ = true;
+    } else if (std::exchange(ceilings_missing_, false) || relearn) {
+        for (const auto& [holder, total] : all_totals_) {
+            if (!tenant_totals_.contains(holder)) ceilings_[holder] = 0;
+        }
+    }
+    watches_tenants_ = !tenant_totals_.empty();
+    // Idle queues need another round only until they are counted, and within what they may keep.
+    for (const auto& [holder, limit] : tenant_totals_) {
+        const auto ceiling = ceilings_.find(holder);
+        if (ceiling == ceilings_.end() ||
+            all_totals_.at(holder).held > std::max(limit, ceiling->second))
+            recount_ = true;
+    }
 }
 
 void TrimRounds::add_tenant_totals(std::span<Holding> holdings) {

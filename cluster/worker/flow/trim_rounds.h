@@ -23,6 +23,7 @@
 
 #include "cluster/shard/command.h"
 #include "cluster/shard/holding.h"
+#include "cluster/topics/usage_tracker.h"
 #include "cluster/worker/flow/disk_ceiling.h"
 #include "cluster/worker/flow/trim_plan.h"
 
@@ -71,12 +72,11 @@ class TrimRounds {
     void catching_up() { catching_up_ = relearn_ = held_outdated_ = true; }
     // Requests another round for totals, even if no queue grows.
     void recount() { recount_ = true; }
-    // Sets how many bytes the queues of each tenant may hold, and how many they have held just now,
-    // keyed by mqtt::tenant_holder(). While any tenant holds over half of its total, every change
-    // of the queues is followed by a round. A tenant that is found above a new or lower total keeps
-    // what it has, and may only shrink.
-    void set_tenant_totals(std::map<uint64_t, uint64_t> totals,
-                           const std::map<uint64_t, uint64_t>& held);
+    // Takes the tenants whose totals or queues have changed since the last call, which comes about
+    // once a second. While any tenant holds over half of its total, every change of the queues is
+    // followed by a round. A tenant that is found above a new or lower total keeps what it has, and
+    // may only shrink.
+    void set_tenant_totals(const std::vector<TenantTotal>& changed);
 
     // A worker may call the methods below only while it has not finished the present phase.
     [[nodiscard]] const Round& round() const { return round_; }
@@ -95,6 +95,7 @@ class TrimRounds {
 
   private:
     [[nodiscard]] bool totals_due() const;
+    void set_tenant_total(const TenantTotal& now, bool outdated);
     void judge_total(uint64_t account, Verdict& verdict) const;
     [[nodiscard]] uint64_t plan_level() const;
     void lower_ceilings();
@@ -114,11 +115,12 @@ class TrimRounds {
     std::atomic<bool> unproven_{false};
     std::mutex mutex_;  // guards the rest
     Round round_;
-    std::map<uint64_t, uint64_t> all_totals_;
+    std::map<uint64_t, TenantTotal> all_totals_;
     std::map<uint64_t, uint64_t> tenant_totals_;  // of those that hold over half of theirs
     // The least that each tenant has held since its total was set. It counts if it is above that.
     std::map<uint64_t, uint64_t> ceilings_;
-    bool totals_changed_ = false;  // since the last round for totals began
+    bool ceilings_missing_ = false;  // of tenants that have room
+    bool totals_changed_ = false;    // since the last round for totals began
     TrimPlan plan_;
     DiskCeiling ceiling_;
     std::size_t turn_ = 0;  // rotates through the kinds of round

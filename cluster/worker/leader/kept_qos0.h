@@ -48,6 +48,11 @@ class KeptQos0 {
         for (const Message& each : queues_.at(session))
             visit(each.flat.text());
     }
+    // Appends the first `max` sessions above `after` that have any.
+    void add_sessions(SessionId after, uint32_t max, std::vector<SessionId>& out) const {
+        for (auto at = queues_.upper_bound(after); at != queues_.end() && max > 0; ++at, --max)
+            out.push_back(at->first);
+    }
     void ended(SessionId session) { (void)take(session); }
     void drop(SessionId session) { dropped_ += take(session).size(); }
     void clear();

@@ -127,6 +127,7 @@ class ShardRunner::Staged final : public StagedState {
         runner_.actions_.clear();
         runner_.waiting_.clear();
         runner_.state_ = std::move(state_);
+        runner_.state_->set_usage_role(UsageRole::Follower);
         runner_.store_ = &store;
         runner_.report_usage(runner_.state_->usage());
         runner_.probe_.replaced();
@@ -531,6 +532,7 @@ ShardCounters ShardRunner::counted() const {
 }
 
 void ShardRunner::begin_leading() {
+    state_->set_usage_role(UsageRole::Leader);
     limits_ = state_->limits();
     propose_limits();
     begin_timeline();
@@ -570,6 +572,7 @@ void ShardRunner::tables_shown(Term term) {
 }
 
 void ShardRunner::end_leading() {
+    if (loaded()) state_->set_usage_role(UsageRole::Follower);
     for (const OrderDone& done : std::exchange(orders_, {}))
         done(std::nullopt);
     announced_ = !policy().announces;

@@ -156,6 +156,9 @@ class ShardRunner final : public GroupRunnerBase {
     // Cluster time is stored only with entries. Without one now and then, a restart would take
     // from offline sessions the time that they have been away. Requires: serving().
     void stamp_time();
+    void follow_tenants() {
+        if (loaded()) state_->follow_tenants();
+    }
     [[nodiscard]] ShardId shard() const { return shard_; }
     [[nodiscard]] const KeptQos0& kept_qos0() const { return kept_qos0_; }
     [[nodiscard]] const SharedLeader& shared() const { return shared_; }

@@ -64,6 +64,7 @@ const std::map<std::string, std::string> kPinnedRequests{
     {"30", "CheckLogins: LoginsQuestion -> LoginsPart"},
     {"31", "ReportTenantUsage: nothing -> TenantUsagePart"},
     {"32", "SweepTenantLoops: TenantSweepQuestion -> TenantSweepPart"},
+    {"33", "ReportUsageChanges: UsageChangesQuestion -> TenantUsagePart"},
     {"160", "BrowseLoopQueue: QueueQuestion -> QueuePart"},
     {"8.2", "ListSessions: ListRequest -> SessionListReply"},
     {"8.3", "ShowSession: string -> Session"},
@@ -117,6 +118,8 @@ TEST_CASE("every request between nodes keeps its number, its question and its re
 }
 
 TEST_CASE("a request has the bytes that the oneofs of release 0.6.0 give it", "[admin]") {
+    v1::UsageChangesQuestion since;  // from level 18
+    since.set_since(5);
     v1::ListRequest list;
     list.set_limit(7);
     RawRequest first_pages = raw_request<requests::ListRetained>(list, ShardId(2));
@@ -124,6 +127,7 @@ TEST_CASE("a request has the bytes that the oneofs of release 0.6.0 give it", "[
     const std::vector<std::pair<RawRequest, std::string>> golden{
         {raw_request<requests::ReportOverview>({}), "a00101"},
         {raw_request<requests::ReportRebalance>(false), "e80100"},
+        {raw_request<requests::ReportUsageChanges>(since), "8a0209090500000000000000"},
         {raw_request<requests::Disconnect>(""), "1a00"},
         {raw_request<requests::BrowseLoopQueue>({}), "820a00"},
         {raw_request<requests::ListReplicas>({}), "5a023001"},

@@ -117,8 +117,8 @@ TEST_CASE("The queues of a tenant are trimmed together, and only those", "[G17]"
     }
     // What a tenant has when its total is set stays. What a later burst brings does not.
     const bool burst = GENERATE(false, true);
-    if (burst) rounds.set_tenant_totals({{7, 1'000}}, {{7, 100}});
-    rounds.set_tenant_totals({{7, 1'000}}, {{7, 1'600}});
+    if (burst) rounds.set_tenant_totals({{7, 1'000, 100}});
+    rounds.set_tenant_totals({{7, 1'000, 1'600}});
     REQUIRE(rounds.begin(GateTime(0), {}, TrimRounds::Basis::Alone));
     rounds.add_tenant_totals(queues);
     rounds.count(queues, 3, 2'400);

@@ -40,6 +40,9 @@ class RandomCommands {
     // And those of subscriptions that have lost their right.
     void add_suspensions() { suspensions_ = true; }
 
+    // One group is then a tenant's. Requires: add_waiting(), which brings that tenant's client.
+    void add_tenant_group() { tenant_group_ = true; }
+
     // Most commands then name one of these sessions and its epoch, and so take effect.
     void aim_at(std::vector<SessionView> sessions) { aims_ = std::move(sessions); }
 
@@ -102,9 +105,13 @@ class RandomCommands {
     [[nodiscard]] std::string_view filter() {
         static constexpr std::string_view kFilters[] = {
             "t", "t/x", "t/+", "#", "$share/g/t/+", "$share/g/t/+", "$share/h/t", "bad/#/x"};
-        return kFilters[below_(8)];
+        const std::string_view picked = kFilters[below_(8)];
+        return tenant_group_ && picked == "$share/h/t" ? "$share/$tenant:acme:h/t" : picked;
     }
-    [[nodiscard]] std::string_view group() { return below_(3) == 0 ? "h/t" : "g/t/+"; }
+    [[nodiscard]] std::string_view group() {
+        if (below_(3) != 0) return "g/t/+";
+        return tenant_group_ ? "$tenant:acme:h/t" : "h/t";
+    }
     [[nodiscard]] mqtt::QoS qos() { return static_cast<mqtt::QoS>(below_(3)); }
     [[nodiscard]] std::string_view message() {
         static constexpr std::string_view kTopics[] = {"t", "t/x", "u"};
@@ -469,6 +476,7 @@ class RandomCommands {
     bool spread_;
     bool events_ = false;
     bool rules_ = false;
+    bool tenant_group_ = false;
     bool waiting_ = false;
     bool budgets_ = false;
     bool suspensions_ = false;
