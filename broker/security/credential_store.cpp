@@ -151,8 +151,14 @@ void CredentialStore::rehash(const std::string& user, std::string_view password)
     const auto hash = PasswordHash::parse(was.substr(0, groups));
     if (!hash || !hash->outdated() || !hash->matches(password)) return;
     const std::string text = hash->renewed(password) + was.substr(groups);
-    const auto code = parts_.cluster.replace_user({user, text, hash64(was)});
-    if (!code.ok() || *code != cluster::MetaCode::Applied) return;
+    const auto plan = [&](cluster::ChangeList& list) -> Status {
+        if (list.read().text_of(cluster::RecordKind::User, user) != was)
+            return Error{ErrorCode::Stale, {}};
+        list.add(
+            {.name = user, .writer = {}, .text = text, .was = hash64(was), .same_revision = true});
+        return {};
+    };
+    if (!parts_.cluster.change(plan, cluster::ChangeMode::Brief).ok()) return;
     parts_.log.info({"password_rehashed", "outdated password hash was upgraded"}, {{"user", user}});
     parts_.audit.note_act("rehash", user, "done");
 }

@@ -2,14 +2,13 @@
 
 #include "cluster/meta/revisions.h"
 #include "cluster/meta/staging.h"
-#include "cluster/meta/tenant_index.h"
 #include "proto/base/hash.h"
 
 namespace quorate::cluster {
 
 BrokerRecords BrokerRecords::none() {
     return {published<MetaUsers>(), published<MetaRules>(), published<MetaTexts>(),
-            published<Staging>(),   published<Revisions>(), published<TenantIndex>()};
+            published<Staging>(), published<Revisions>()};
 }
 
 std::string_view BrokerRecords::text_of(RecordKind table, std::string_view key) const {

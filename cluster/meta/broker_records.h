@@ -21,7 +21,6 @@ namespace quorate::cluster {
 
 class Revisions;
 class Staging;
-class TenantIndex;
 
 // Returns a default object if there is no `value`. style-exempt(shared_ptr): see BrokerRecords.
 template <typename T>
@@ -39,7 +38,6 @@ struct BrokerRecords {
     std::shared_ptr<const MetaTexts> connectors;   // style-exempt(shared_ptr): as for `users`
     std::shared_ptr<const Staging> staging;        // style-exempt(shared_ptr): as for `users`
     std::shared_ptr<const Revisions> revisions{};  // style-exempt(shared_ptr): as for `users`
-    std::shared_ptr<const TenantIndex> tenants{};  // style-exempt(shared_ptr): as for `users`
     uint32_t level = kFeatureLevel;                // of the cluster
 
     // Those of a new cluster.

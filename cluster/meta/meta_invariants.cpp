@@ -7,6 +7,7 @@
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
 #include "cluster/meta/tenant_changes.h"
+#include "cluster/meta/tenant_table.h"
 
 namespace quorate::cluster {
 namespace {
@@ -84,8 +85,7 @@ const char* broken_rule(const UserTable& table) {
 }
 
 const char* broken_rule(const BrokerRecords& records) {
-    if (!records.tenants->equals(TenantIndex::of(*records.users)))
-        return "the index of tenants does not follow from the records";
+    const auto tenants = records.users->tenants();
     const char* broken = nullptr;
     records.revisions->stored().scan("", [&](const UserTable::Entry& entry) {
         const auto table = static_cast<RecordKind>(entry.first.front());
@@ -103,9 +103,12 @@ const char* broken_rule(const BrokerRecords& records) {
         if (!owner.empty() && records.revision_of(RecordKind::User, mqtt::tenant_key(owner)) == 0)
             broken = "a user or a queue belongs to a tenant that is gone";
         const auto tenant = mqtt::parse_tenant(key, text);
-        if (tenant && records.tenants->overlapping(tenant->prefix).size() != 1)
+        if (tenant &&
+            (!tenants->has_distinct_prefixes() || tenants->overlapping(tenant->prefix).size() != 1))
             broken = "the prefixes of two tenants overlap";
-        if (tenant && !records.tenants->queues_under(tenant->prefix).empty())
+        const auto queue = QueueRecord::parse(key, text);
+        if (queue && queue->settings.skips_tenants() && tenants != nullptr &&
+            tenants->owner_of(queue->filter) != nullptr)
             broken = "a queue that skips tenants lies under the prefix of one";
         return broken == nullptr;
     });

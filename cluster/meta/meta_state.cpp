@@ -6,7 +6,6 @@
 
 #include "cluster/meta/meta_keys.h"
 #include "cluster/meta/replica_id.h"
-#include "cluster/meta/tenant_index.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/hash.h"
 #include "storage/state_store.h"
@@ -54,8 +53,8 @@ Result<MetaAnswer> MetaState::apply(std::string_view command, storage::StateBatc
         },
         decoded->body);
     if (answer.code != MetaCode::Applied) {
-        records_ = {before.users,     before.rules,       before.connectors,
-                    records_.staging, records_.revisions, before.tenants};
+        records_ = {before.users, before.rules, before.connectors, records_.staging,
+                    records_.revisions};
         changed_ = {changed_.cluster, changed_.nodes, changed_.groups, {}, {}, {}, {}};
     } else if (counts()) {
         count_revisions(before, batch);
@@ -212,10 +211,9 @@ Status MetaState::load(const storage::StateStore& store) {
                                           taken = take(key, value, texts);
                                           return taken.ok();
                                       });
-    auto tenants = published(TenantIndex::of(texts.users));
-    records_ = {published(std::move(texts.users)),      published(std::move(texts.rules)),
+    records_ = {published(std::move(texts.users)), published(std::move(texts.rules)),
                 published(std::move(texts.connectors)), published(std::move(texts.staging)),
-                published(std::move(texts.revisions)),  std::move(tenants)};
+                published(std::move(texts.revisions))};
     if (!scanned.ok()) return scanned;
     if (!taken.ok() || consistent()) return taken;
     return Error{ErrorCode::Corrupt, "the cluster metadata is inconsistent"};

@@ -8,6 +8,7 @@
 
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/tenant_changes.h"
+#include "cluster/meta/tenant_table.h"
 #include "cluster/meta/user_tombstones.h"
 #include "cluster/mutants.h"
 #include "proto/base/hash.h"
@@ -119,22 +120,21 @@ MetaRefusal MetaState::change_users(std::span<const TextChange> changes) {
     const UserTombstones tombstones(users, buries ? changes : std::span<const TextChange>());
     if (buries) changes = tombstones.all_changes();
     UserTable next = users.with(changes);
-    TenantIndex index = records_.tenants->with(users, next, changes);
-    if (MetaRefusal refused = of_tenants.check(next, index)) return refused;
+    if (MetaRefusal refused = of_tenants.check(next)) return refused;
     const std::size_t apart =
         (has(Feature::Fleets) ? next.user_count() : 0) + (buries ? next.removed_count() : 0);
-    const std::size_t tenants = has(Feature::Tenants) ? index.tenants() : 0;
+    const std::size_t tenants =
+        has(Feature::Tenants) && next.tenants() != nullptr ? next.tenants()->size() : 0;
     if (apart > kind_of(DefinitionId::User).count_max) return too_many(DefinitionId::User);
     if (tenants > kind_of(DefinitionId::Tenant).count_max) return too_many(DefinitionId::Tenant);
     // Before the counting, two nodes could each add the last queue.
-    if (counts() && index.queues() > std::max(kind_of(DefinitionId::Queue).count_max,
-                                              records_.tenants->queues()))
+    if (counts() && next.queues()->all().size() > std::max(kind_of(DefinitionId::Queue).count_max,
+                                                           users.queues()->all().size()))
         return too_many(DefinitionId::Queue);
     if (next.size() - apart - tenants > kOtherNamesMax) return {MetaCode::LimitExceeded};
     for (const TextChange& change : changes)
         changed_.users.emplace_back(change.name);
     records_.users = published(std::move(next));
-    records_.tenants = published(std::move(index));
     return {};
 }
 

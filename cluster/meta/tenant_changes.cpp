@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/meta/definition_kinds.h"
+#include "cluster/meta/tenant_table.h"
 #include "proto/mqtt/mount.h"
 
 namespace quorate::cluster {
@@ -17,48 +18,63 @@ std::string tombstone_of(const mqtt::TenantRecord& record) {
     return mqtt::tenant_text(tombstone);
 }
 
-MetaRefusal check_prefix(const mqtt::TenantRecord& tenant, const UserTable& after,
-                         const TenantIndex& index) {
-    for (const std::string_view name : index.overlapping(tenant.prefix)) {
-        const auto other = tenant_under(after, mqtt::tenant_key(name));
-        if (name == tenant.name || !other) continue;
+MetaRefusal check_prefix(const mqtt::TenantRecord& tenant, const UserTable& after) {
+    for (const auto* const other : after.tenants()->overlapping(tenant.prefix, 2)) {
+        if (other->name() == tenant.name) continue;
         return {MetaCode::Exists,
                 fmt::format("the prefix {} of tenant {} overlaps {} of tenant {}", tenant.prefix,
-                            tenant.name, other->prefix, other->name)};
+                            tenant.name, other->record.prefix, other->name())};
     }
     return {};
 }
 
-MetaRefusal check_place(const QueueRecord& queue, const UserTable& after,
-                        const TenantIndex& index) {
-    const std::string path = queue.filter + '/';
-    std::vector<std::string_view> owners = index.above(path);
-    const auto rooted = mqtt::split_tenant_name(queue.filter);
-    if (rooted && after.contains(mqtt::tenant_key(rooted->tenant))) owners = {rooted->tenant};
+// Of two tenants with the same prefix the table finds only one, so the other has to be searched.
+MetaRefusal check_distinct_prefixes(const UserTable& after) {
+    const auto tenants = after.tenants();
+    if (tenants == nullptr || tenants->has_distinct_prefixes()) return {};
+    for (const auto* const set : {&tenants->all(), &tenants->tombstones()}) {
+        for (const auto& each : *set) {
+            if (MetaRefusal taken = check_prefix(each.record, after)) return taken;
+        }
+    }
+    return {MetaCode::Exists};
+}
+
+// Empty: its filter lies under the prefix of no tenant or tombstone.
+std::string_view tenant_above(const QueueRecord& queue, const UserTable& records) {
+    const auto tenants = records.tenants();
+    const auto* const owner = tenants != nullptr ? tenants->owner_of(queue.filter) : nullptr;
+    return owner != nullptr ? owner->name() : std::string_view();
+}
+
+MetaRefusal check_place(const QueueRecord& queue, const UserTable& after) {
+    const std::string_view owner = tenant_above(queue, after);
     // The tenant that the filter was made for may have given way to another of the same name.
     const std::string_view tenant = mqtt::tenant_of_share_name(queue.name);
-    if (!tenant.empty() && !path.starts_with('$') && !std::ranges::contains(owners, tenant))
+    if (!tenant.empty() && !queue.filter.starts_with('$') && owner != tenant)
         return {MetaCode::Invalid, fmt::format("the filter {} is not under the prefix of tenant {}",
                                                queue.filter, tenant)};
-    if (owners.empty() || !queue.settings.skips_tenants()) return {};
+    if (owner.empty() || !queue.settings.skips_tenants()) return {};
     return {MetaCode::Invalid,
             fmt::format("queue {} would store nothing, because all its topics belong to tenant "
                         "{}; give it --cross-tenant (cross_tenant: true), or declare it with "
                         "--tenant and that tenant's own filter",
-                        queue.name, owners.front())};
+                        queue.name, owner)};
 }
 
-MetaRefusal check_no_queue_inside(const mqtt::TenantRecord& tenant, const TenantIndex& index) {
-    for (const std::string& path : {tenant.prefix, mqtt::tenant_root(tenant.name)}) {
-        const std::vector<std::string_view> queues = index.queues_under(path);
-        if (queues.empty()) continue;
-        return {MetaCode::Exists,
-                fmt::format("queue {0} would store nothing, because all its topics would belong to "
-                            "tenant {1}; run `quoratectl queue set {0} --cross-tenant`, delete the "
-                            "queue, or choose another prefix",
-                            queues.front(), tenant.name)};
-    }
-    return {};
+bool has_members(const UserTable& records, std::string_view tenant) {
+    bool found = false;
+    records.scan_users(tenant, "", [&found](const UserTable::Entry&) {
+        found = true;
+        return false;
+    });
+    const std::string share = mqtt::Mount::of_tenant(tenant, "unused/").share_name("q");
+    const std::string keys = std::string(kQueueKeyPrefix) + share.substr(0, share.size() - 1);
+    records.scan(keys, [&](const UserTable::Entry& entry) {
+        found = found || entry.first.starts_with(keys);
+        return false;
+    });
+    return found;
 }
 
 }  // namespace
@@ -144,36 +160,43 @@ std::span<const TextChange> TenantChanges::finish() {
     return changes_;
 }
 
-MetaRefusal TenantChanges::check(const UserTable& after, const TenantIndex& index) const {
+MetaRefusal TenantChanges::check(const UserTable& after) const {
     if (!std::ranges::includes(forgotten_, reused_)) return {MetaCode::Exists};
     // Only `meta` sees all tenants at one moment, so it decides between two that come at once.
+    if (MetaRefusal same = added_.empty() ? MetaRefusal() : check_distinct_prefixes(after))
+        return same;
     for (const std::string_view key : added_) {
         const auto tenant = tenant_under(after, key);
-        if (MetaRefusal taken = tenant ? check_prefix(*tenant, after, index) : MetaRefusal())
-            return taken;
+        if (MetaRefusal taken = tenant ? check_prefix(*tenant, after) : MetaRefusal()) return taken;
     }
     // A removal looks for users and queues once the tenant is not active, so none may come later.
     for (const std::string_view name : entered_) {
         if (std::string why = why_tenant_takes_nothing(after, name); !why.empty())
             return {MetaCode::Stale, std::move(why)};
     }
-    return counted_ ? check_references(after, index) : MetaRefusal();
+    return counted_ ? check_references(after) : MetaRefusal();
 }
 
-MetaRefusal TenantChanges::check_references(const UserTable& after,
-                                            const TenantIndex& index) const {
+MetaRefusal TenantChanges::check_references(const UserTable& after) const {
     for (const std::string_view key : deleted_) {
         const std::string_view name = key.substr(mqtt::kTenantKeyPrefix.size());
-        if (index.members(name) > 0)
+        if (has_members(after, name))
             return {MetaCode::Holds, fmt::format("tenant {} still has users or queues", name)};
     }
     for (const QueueRecord& queue : placed_) {
-        if (MetaRefusal misplaced = check_place(queue, after, index)) return misplaced;
+        if (MetaRefusal misplaced = check_place(queue, after)) return misplaced;
     }
-    for (const std::string_view key : added_) {
-        const auto tenant = tenant_under(after, key);
-        if (MetaRefusal inside = tenant ? check_no_queue_inside(*tenant, index) : MetaRefusal())
-            return inside;
+    if (added_.empty()) return {};
+    const auto queues = after.queues();
+    for (const QueueRecord& queue : queues->all()) {
+        const std::string_view owner =
+            queue.settings.skips_tenants() ? tenant_above(queue, after) : "";
+        if (owner.empty() || !added_.contains(mqtt::tenant_key(owner))) continue;
+        return {MetaCode::Exists,
+                fmt::format("queue {0} would store nothing, because all its topics would belong to "
+                            "tenant {1}; run `quoratectl queue set {0} --cross-tenant`, delete the "
+                            "queue, or choose another prefix",
+                            queue.name, owner)};
     }
     return {};
 }

@@ -20,10 +20,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/meta/broker_records.h"
 #include "cluster/meta/meta_command.h"
 #include "cluster/meta/queue_table.h"
-#include "cluster/meta/tenant_index.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace quorate::cluster {
@@ -43,14 +41,13 @@ class TenantChanges {
     // Returns what is to be stored for those changes. Call it once, after the last add().
     [[nodiscard]] std::span<const TextChange> finish();
     // Judges the table that has resulted.
-    [[nodiscard]] MetaRefusal check(const UserTable& after, const TenantIndex& index) const;
+    [[nodiscard]] MetaRefusal check(const UserTable& after) const;
 
   private:
     [[nodiscard]] MetaRefusal add_tenant(const TextChange& change);
     [[nodiscard]] MetaRefusal add_queue(const TextChange& change);
     void note_entry(const TextChange& change);
-    [[nodiscard]] MetaRefusal check_references(const UserTable& after,
-                                               const TenantIndex& index) const;
+    [[nodiscard]] MetaRefusal check_references(const UserTable& after) const;
 
     const UserTable& before_;
     const uint32_t level_;
