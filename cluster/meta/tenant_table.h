@@ -65,6 +65,8 @@ class TenantTable {
     [[nodiscard]] const Tenants& unmarked() const { return unmarked_; }
     // With the tombstones.
     [[nodiscard]] std::size_t size() const { return live_.size() + tombstones_.size(); }
+    // False: two of them have the same prefix, which only a change that `meta` refuses can cause.
+    [[nodiscard]] bool has_distinct_prefixes() const { return by_prefix_.size() == size(); }
     // The tenants and tombstones whose prefix begins `prefix` or begins with it. It stops at `most`.
     [[nodiscard]] std::vector<const Tenant*> overlapping(std::string_view prefix,
                                                          std::size_t most = SIZE_MAX) const;

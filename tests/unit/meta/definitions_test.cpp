@@ -284,7 +284,7 @@ TEST_CASE("Conditions, revisions and their answers keep their bytes", "[formats]
     CHECK(encode(*read) == reply);
     formats::GoldenLines lines{{"ChangeDefinitions", command}, {"reply", reply}};
     DefinitionsMeta meta;
-    for (const uint32_t version : {1, 2})
+    for (const uint32_t version : {1U, 2U})
         meta.define(DefinitionId::User, version);
     meta.define(DefinitionId::Acl, 1);
     meta.remove(DefinitionId::Acl);
