@@ -21,7 +21,7 @@ namespace quorate::broker {
 [[nodiscard]] Status check_meaning(const AdminTarget& target, const std::string& name,
                                    const CheckedRules& rules, const v1::AclContext& context);
 
-// For StagedChange::tenants. It leaves out those that `context` creates.
+// For RecordChange::tenants. It leaves out those that `context` creates.
 [[nodiscard]] std::string named_tenants(const CheckedRules& rules, const v1::AclContext& context);
 
 [[nodiscard]] bool leaves_no_list(const cluster::MetaRules& stored, const RulesChanges& changes);

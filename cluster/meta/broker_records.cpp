@@ -37,7 +37,7 @@ void ChangeList::require(RecordKind table, std::string_view key, IfRevision if_r
     if (if_revision) add({table, key, {}, true, {}, 0, if_revision});
 }
 
-void ChangeList::add(StagedChange change) {
+void ChangeList::add(RecordChange change) {
     for (std::string_view* text : {&change.name, &change.writer, &change.text, &change.tenants}) {
         if (!text->empty()) *text = texts_.emplace_back(*text);
     }
@@ -45,13 +45,13 @@ void ChangeList::add(StagedChange change) {
 }
 
 void ChangeList::keep_conditions() {
-    std::erase_if(changes_, [](const StagedChange& change) { return !change.keeps; });
+    std::erase_if(changes_, [](const RecordChange& change) { return !change.keeps; });
 }
 
 NewRevisions ChangeList::revisions_after(const MetaAnswer& answer) const {
     NewRevisions out;
     for (std::size_t at = 0; at < changes_.size(); ++at) {
-        const StagedChange& change = changes_[at];
+        const RecordChange& change = changes_[at];
         out.emplace(change.name, at < answer.revisions.size()
                                      ? answer.revisions[at]
                                      : read_.revision_of(change.kind, change.name));
@@ -60,11 +60,11 @@ NewRevisions ChangeList::revisions_after(const MetaAnswer& answer) const {
 }
 
 MetaCommandBody ChangeList::older_command() const {
-    const StagedChange& first = changes_.front();
+    const RecordChange& first = changes_.front();
     const uint64_t was = first.was.value_or(0);
     if (first.kind == RecordKind::Connector) return ChangeConnector{first.name, first.text, was};
     std::vector<TextChange> texts;
-    for (const StagedChange& change : changes_) {
+    for (const RecordChange& change : changes_) {
         if (!change.keeps) texts.push_back(change.text_change());
     }
     if (first.kind == RecordKind::Rules) return ChangeRules{std::move(texts)};

@@ -59,14 +59,14 @@ class ChangeList {
     ChangeList& operator=(const ChangeList&) = delete;
 
     [[nodiscard]] const BrokerRecords& read() const { return read_; }
-    [[nodiscard]] const std::vector<StagedChange>& changes() const { return changes_; }
+    [[nodiscard]] const std::vector<RecordChange>& changes() const { return changes_; }
 
     // Replaces the record that was read, and no later one. An empty text removes it.
     void put(RecordKind table, std::string_view key, std::string_view text,
              std::string_view tenants = {});
     // Adds only a condition, if there is one.
     void require(RecordKind table, std::string_view key, IfRevision if_revision);
-    void add(StagedChange change);
+    void add(RecordChange change);
     // Drops all but what require() has added.
     void keep_conditions();
 
@@ -77,7 +77,7 @@ class ChangeList {
 
   private:
     BrokerRecords read_;
-    std::vector<StagedChange> changes_;
+    std::vector<RecordChange> changes_;
     std::deque<std::string> texts_;
 };
 

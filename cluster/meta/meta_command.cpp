@@ -122,7 +122,7 @@ template <>
 constexpr auto kFields<EndRepair> = [](auto& io, auto& c) { io(c.node, c.groups); };
 
 template <>
-constexpr auto kFields<StagedChange> = [](auto& io, auto& c) {
+constexpr auto kFields<RecordChange> = [](auto& io, auto& c) {
     bool replaces_any = !c.was;
     bool names_tenants = !c.tenants.empty();
     io.number(c.kind);
@@ -155,11 +155,11 @@ constexpr auto kFields<RaiseLevel> = [](auto&, auto&) {};
 template <>
 constexpr auto kFields<ChangeDefinitions> = [](auto& io, auto& c) { io(c.changes); };
 
-void write_staged(RecordWriter& out, const std::vector<StagedChange>& changes) {
+void write_staged(RecordWriter& out, const std::vector<RecordChange>& changes) {
     FieldWriter{out}(changes);
 }
 
-void read_staged(RecordReader& in, std::vector<StagedChange>& changes) {
+void read_staged(RecordReader& in, std::vector<RecordChange>& changes) {
     FieldReader{in}(changes);
 }
 

@@ -185,7 +185,7 @@ enum class RecordKind : uint8_t { User = 1, Rules, Connector };
 using IfRevision = std::optional<uint64_t>;
 inline constexpr uint64_t kAnyRevision = UINT64_MAX;  // it must exist
 
-struct StagedChange {
+struct RecordChange {
     RecordKind kind = RecordKind::User;
     std::string_view name;
     std::string_view writer;  // in a stage, the note of who has applied it; empty: it is forgotten
@@ -207,7 +207,7 @@ struct StagedChange {
 // Makes all changes in order, or none, as SwitchStage does. Conflict: a condition does not hold.
 // Stale: a record is not the one that was read. Requires Feature::Revisions.
 struct ChangeDefinitions {
-    std::vector<StagedChange> changes;
+    std::vector<RecordChange> changes;
 };
 // Adds the next part to a stage, or begins one. Stale: another stage was switched since `base`, or
 // this one was dropped. These three commands require Feature::StagedChanges.
@@ -216,7 +216,7 @@ struct StageChanges {
     uint64_t base = 0;
     uint32_t part = 0;
     uint64_t bytes_max = 0;  // of all stages together
-    std::vector<StagedChange> changes;
+    std::vector<RecordChange> changes;
 };
 // Makes all changes of the stage in order, or none. Stale: a record is not the one that was read.
 struct SwitchStage {
@@ -246,9 +246,9 @@ void encode_meta_command(std::string& out, uint64_t token, const MetaCommandBody
 // Views point into `in`. Corrupt for anything else.
 [[nodiscard]] Result<MetaCommand> decode_meta_command(std::string_view in);
 
-void write_staged(RecordWriter& out, const std::vector<StagedChange>& changes);
+void write_staged(RecordWriter& out, const std::vector<RecordChange>& changes);
 // Appends to `changes`.
-void read_staged(RecordReader& in, std::vector<StagedChange>& changes);
+void read_staged(RecordReader& in, std::vector<RecordChange>& changes);
 
 enum class MetaCode : uint8_t {
     Applied,

@@ -59,7 +59,7 @@ Result<MetaAnswer> MetaState::apply(std::string_view command, storage::StateBatc
     } else if (counts()) {
         count_revisions(before, batch);
         if (const auto* const made = std::get_if<ChangeDefinitions>(&decoded->body)) {
-            for (const StagedChange& change : made->changes)
+            for (const RecordChange& change : made->changes)
                 answer.revisions.push_back(records_.revision_of(change.kind, change.name));
         }
     }

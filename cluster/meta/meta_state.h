@@ -77,7 +77,7 @@ class MetaState {
     // Answers as `meta` would if it had these records, by the same code. Below Feature::Revisions
     // it also makes the checks that `meta` does not make yet.
     [[nodiscard]] static MetaAnswer rehearse(BrokerRecords records,
-                                             std::span<const StagedChange> changes);
+                                             std::span<const RecordChange> changes);
     // Null: unknown.
     [[nodiscard]] const MetaNode* node(NodeId id) const;
     [[nodiscard]] const MetaGroup* group(GroupId id) const;
@@ -105,7 +105,7 @@ class MetaState {
         std::vector<std::string> users;
         std::set<std::string> rules;
         std::set<std::string> connectors;
-        std::set<std::string> uncounted;  // see StagedChange::same_revision
+        std::set<std::string> uncounted;  // see RecordChange::same_revision
     };
     // What load() gathers.
     struct Texts {
@@ -167,10 +167,10 @@ class MetaState {
     void on(const StageChanges& body, MetaAnswer& answer, storage::StateBatch& batch);
     void on(const SwitchStage& body, MetaAnswer& answer, storage::StateBatch& batch);
     void on(const DropStage& body, MetaAnswer& answer, storage::StateBatch& batch);
-    [[nodiscard]] MetaRefusal change_records(std::span<const StagedChange> changes);
+    [[nodiscard]] MetaRefusal change_records(std::span<const RecordChange> changes);
     [[nodiscard]] MetaRefusal change_users(std::span<const TextChange> changes);
     // Makes those of the changes that are of this kind, which is ACL lists or connectors.
-    [[nodiscard]] MetaRefusal change_texts(DefinitionId id, std::span<const StagedChange> changes);
+    [[nodiscard]] MetaRefusal change_texts(DefinitionId id, std::span<const RecordChange> changes);
     void count_revisions(const BrokerRecords& before, storage::StateBatch& batch);
     // meta_groups.cpp
     void on(const PlaceGroup& body, MetaAnswer& answer);

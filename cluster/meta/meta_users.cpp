@@ -40,14 +40,14 @@ MetaRefusal too_large(const DefinitionKind* kind, std::string_view key) {
                         kind->id == DefinitionId::Acl ? "; split it" : "")};
 }
 
-MetaRefusal check_size(const StagedChange& change) {
+MetaRefusal check_size(const RecordChange& change) {
     const DefinitionKind* const kind = kind_of(change.kind, change.name);
     const bool fits = std::max(change.name.size(), change.writer.size()) <= kMetaTextMax &&
                       change.text.size() <= (kind != nullptr ? kind->bytes_max : kMetaTextMax);
     return fits ? MetaRefusal() : too_large(kind, change.name);
 }
 
-MetaRefusal check_revision(const BrokerRecords& records, const StagedChange& change) {
+MetaRefusal check_revision(const BrokerRecords& records, const RecordChange& change) {
     const DefinitionKind* const kind = kind_of(change.kind, change.name);
     if (!change.if_revision) return {};
     if (kind == nullptr) return {MetaCode::Invalid};
@@ -68,7 +68,7 @@ MetaRefusal check_revision(const BrokerRecords& records, const StagedChange& cha
 }
 
 // Whether the record is still what the change was made of.
-bool is_as_read(const BrokerRecords& records, const StagedChange& change) {
+bool is_as_read(const BrokerRecords& records, const RecordChange& change) {
     const std::string_view stored = records.text_of(change.kind, change.name);
     if (change.was && change.was != (stored.empty() ? 0 : hash64(stored))) return false;
     // The same name may have come and gone since.
@@ -77,7 +77,7 @@ bool is_as_read(const BrokerRecords& records, const StagedChange& change) {
            connector_revision(change.text) >= records.revisions->next(DefinitionId::Connector, 0);
 }
 
-MetaRefusal check_named_tenants(const UserTable& after, const StagedChange& change) {
+MetaRefusal check_named_tenants(const UserTable& after, const RecordChange& change) {
     for (const auto name : std::views::split(change.tenants, ' ')) {
         const std::string why = why_tenant_is_unnamed(after, std::string_view(name));
         if (!why.empty()) return {MetaCode::Invalid, fmt::format("{}: {}", change.name, why)};
@@ -85,13 +85,13 @@ MetaRefusal check_named_tenants(const UserTable& after, const StagedChange& chan
     return {};
 }
 
-StagedChange change_of_rules(const TextChange& change) {
+RecordChange change_of_rules(const TextChange& change) {
     return {RecordKind::Rules, change.name, {}, false, change.text.value_or(""), std::nullopt};
 }
 
 }  // namespace
 
-MetaAnswer MetaState::rehearse(BrokerRecords records, std::span<const StagedChange> changes) {
+MetaAnswer MetaState::rehearse(BrokerRecords records, std::span<const RecordChange> changes) {
     storage::StateBatch unused;
     MetaState trial;
     trial.cluster_.feature_level = records.level;
@@ -138,10 +138,10 @@ MetaRefusal MetaState::change_users(std::span<const TextChange> changes) {
     return {};
 }
 
-MetaRefusal MetaState::change_texts(DefinitionId id, std::span<const StagedChange> changes) {
+MetaRefusal MetaState::change_texts(DefinitionId id, std::span<const RecordChange> changes) {
     const bool of_rules = id == DefinitionId::Acl;
     MetaTexts* texts = nullptr;
-    for (const StagedChange& change : changes) {
+    for (const RecordChange& change : changes) {
         if (change.keeps || change.kind != kind_of(id).table) continue;
         if (change.name.empty()) return {MetaCode::Invalid};
         if (MetaRefusal refused = check_size(change)) return refused;
@@ -153,13 +153,13 @@ MetaRefusal MetaState::change_texts(DefinitionId id, std::span<const StagedChang
     return texts != nullptr && texts->size() > kind_of(id).count_max ? too_many(id) : MetaRefusal();
 }
 
-MetaRefusal MetaState::change_records(std::span<const StagedChange> changes) {
+MetaRefusal MetaState::change_records(std::span<const RecordChange> changes) {
     const BrokerRecords before = records();
     std::vector<TextChange> users;
-    for (const StagedChange& change : changes) {
+    for (const RecordChange& change : changes) {
         if (MetaRefusal refused = check_revision(before, change)) return refused;
     }
-    for (const StagedChange& change : changes) {
+    for (const RecordChange& change : changes) {
         if (change.keeps) continue;
         if (!is_as_read(before, change)) return {MetaCode::Stale};
         if (change.kind == RecordKind::User) users.push_back(change.text_change());
@@ -170,7 +170,7 @@ MetaRefusal MetaState::change_records(std::span<const StagedChange> changes) {
         if (MetaRefusal refused = change_texts(id, changes)) return refused;
     }
     if (MetaRefusal refused = users.empty() ? MetaRefusal() : change_users(users)) return refused;
-    for (const StagedChange& change : changes) {
+    for (const RecordChange& change : changes) {
         if (MetaRefusal refused = check_named_tenants(*records_.users, change)) return refused;
     }
     return {};
@@ -231,13 +231,13 @@ void MetaState::on(const RemoveRules& body, MetaAnswer& answer) {
 }
 
 void MetaState::on(const ChangeRules& body, MetaAnswer& answer) {
-    std::vector<StagedChange> changes;
+    std::vector<RecordChange> changes;
     std::ranges::transform(body.changes, std::back_inserter(changes), change_of_rules);
     answer.code = has(Feature::Fleets) ? change_records(changes).code : MetaCode::TooOld;
 }
 
 void MetaState::on(const ChangeConnector& body, MetaAnswer& answer) {
-    StagedChange change{RecordKind::Connector, body.name, {}, false, body.text, body.was};
+    RecordChange change{RecordKind::Connector, body.name, {}, false, body.text, body.was};
     if (mutated(RuleMutant::ConnectorOverwritten)) change.was.reset();
     if (!has(Feature::Connectors)) return answer.take({MetaCode::TooOld});
     const bool existed = connectors()->contains(body.name);
@@ -254,13 +254,13 @@ void MetaState::on(const ChangeConnector& body, MetaAnswer& answer) {
 
 void MetaState::on(const StageChanges& body, MetaAnswer& answer, storage::StateBatch& batch) {
     if (!has(Feature::StagedChanges)) return answer.take({MetaCode::TooOld});
-    for (const StagedChange& change : body.changes) {
+    for (const RecordChange& change : body.changes) {
         if (change.needs_revisions() && !has(Feature::Revisions))
             return answer.take({MetaCode::TooOld});
         if (change.name.empty()) return answer.take({MetaCode::LimitExceeded});
         if (MetaRefusal refused = check_size(change)) return answer.take(std::move(refused));
     }
-    if (!counts() && std::ranges::any_of(body.changes, &StagedChange::needs_revisions))
+    if (!counts() && std::ranges::any_of(body.changes, &RecordChange::needs_revisions))
         copied(records_.revisions).start(batch);
     answer.code = copied(records_.staging).add(body, batch);
 }

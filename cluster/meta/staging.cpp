@@ -34,10 +34,10 @@ Staging::Part shared_part(std::string_view bytes) {
 
 }  // namespace
 
-std::optional<std::vector<StagedChange>> Staging::changes_of(uint64_t stage, uint32_t parts) const {
+std::optional<std::vector<RecordChange>> Staging::changes_of(uint64_t stage, uint32_t parts) const {
     const auto found = stages_.find(stage);
     if (found == stages_.end() || found->second.size() != parts) return std::nullopt;
-    std::vector<StagedChange> changes;
+    std::vector<RecordChange> changes;
     for (const Part& part : found->second) {
         RecordReader in(*part);
         read_staged(in, changes);
@@ -93,13 +93,13 @@ void Staging::drop(uint64_t stage, storage::StateBatch& batch) {
         batch.remove(part_key(stage, part).view());
 }
 
-bool Staging::finish(uint64_t stage, std::span<const StagedChange> changes,
+bool Staging::finish(uint64_t stage, std::span<const RecordChange> changes,
                      storage::StateBatch& batch) {
     std::vector<std::string> names;
     std::vector<TextChange> writers;
     names.reserve(changes.size());
     writers.reserve(changes.size());
-    for (const StagedChange& change : changes) {
+    for (const RecordChange& change : changes) {
         names.push_back(table_key(change.kind, change.name));
         writers.push_back(
             {names.back(), change.writer.empty() ? std::nullopt : std::optional(change.writer)});
@@ -127,7 +127,7 @@ bool Staging::take(uint8_t kind, std::string_view key, std::string_view value) {
         return key.empty() && in.finished();
     }
     if (key.size() != sizeof(uint64_t) + sizeof(uint32_t)) return false;
-    std::vector<StagedChange> changes;
+    std::vector<RecordChange> changes;
     read_staged(in, changes);
     std::vector<Part>& parts = stages_[big_endian(key.substr(0, sizeof(uint64_t)))];
     parts.push_back(shared_part(value));

@@ -41,7 +41,7 @@ class Staging {
     [[nodiscard]] uint64_t switched() const { return switched_; }
     [[nodiscard]] const Stages& stages() const { return stages_; }
     // Returns nullopt unless the stage has exactly `parts` parts. The views point into this object.
-    [[nodiscard]] std::optional<std::vector<StagedChange>> changes_of(uint64_t stage,
+    [[nodiscard]] std::optional<std::vector<RecordChange>> changes_of(uint64_t stage,
                                                                       uint32_t parts) const;
     // Returns an empty view if no `apply` has written the record.
     [[nodiscard]] std::string_view writer_of(RecordKind kind, std::string_view name) const;
@@ -53,7 +53,7 @@ class Staging {
     void drop(uint64_t stage, storage::StateBatch& batch);
     // Records the writers of `changes` and ends every stage. Returns false, and changes nothing, if
     // there would be more than kWritersMax writers.
-    [[nodiscard]] bool finish(uint64_t stage, std::span<const StagedChange> changes,
+    [[nodiscard]] bool finish(uint64_t stage, std::span<const RecordChange> changes,
                               storage::StateBatch& batch);
 
     // Loads one stored record; call it in key order. Returns false if the record is damaged.

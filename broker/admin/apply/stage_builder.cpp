@@ -135,7 +135,7 @@ void StageBuilder::add(const ConnectorSwitch::Entry& connector) {
         {kKind, connector.name, writer, connector.record.empty(), connector.record, connector.was});
 }
 
-void StageBuilder::push(cluster::StagedChange change) {
+void StageBuilder::push(cluster::RecordChange change) {
     if (change.keeps && change.writer == staging_.writer_of(change.kind, change.name)) return;
     if (change.keeps) change.text = {};
     list_.add(change);
@@ -161,7 +161,7 @@ grpc::Status StageBuilder::send() {
     if (!dry_run && refused()) return grpc::Status::OK;
     // A leader of an older release could not even read the condition.
     const auto conditional =
-        std::ranges::find_if(changes(), &cluster::StagedChange::needs_revisions);
+        std::ranges::find_if(changes(), &cluster::RecordChange::needs_revisions);
     if (conditional != changes().end() && !allows(list_.read().level, cluster::Feature::Revisions))
         return stage_status(cluster::MetaState::rehearse(list_.read(), {conditional, 1}));
     for (auto next = changes().begin(); next != changes().end();) {

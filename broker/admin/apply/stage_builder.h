@@ -32,7 +32,7 @@ class StageBuilder {
         std::string_view stored;     // empty: there is none
         std::string_view text;       // empty: it is to be removed
         bool leaves = false;         // `text` only begins its removal, so nobody owns it any more
-        std::string_view tenants{};  // see StagedChange
+        std::string_view tenants{};  // see RecordChange
     };
 
     // It keeps `reply.stage` up to date, and adds the conflicts.
@@ -46,7 +46,7 @@ class StageBuilder {
     void add(const ConnectorSwitch::Entry& connector);
     // Forgets the owner's records of this kind that no longer exist, up to a bound.
     void forget_removed(cluster::RecordKind kind);
-    [[nodiscard]] const std::vector<cluster::StagedChange>& changes() const {
+    [[nodiscard]] const std::vector<cluster::RecordChange>& changes() const {
         return list_.changes();
     }
     // Stores nothing once there is a conflict, and a dry run stores only in this node's memory.
@@ -58,7 +58,7 @@ class StageBuilder {
   private:
     // Returns the writer that is to be stored.
     [[nodiscard]] std::string judge(const Wanted& wanted);
-    void push(cluster::StagedChange change);
+    void push(cluster::RecordChange change);
 
     const AdminTarget& target_;
     cluster::ChangeList list_;

@@ -23,7 +23,7 @@ std::string audited_user(std::string_view entry) {
     return groups.empty() ? "a user" : fmt::format("a user in {}", groups);
 }
 
-SwitchCall::Act user_act(const cluster::StagedChange& change, const std::string* stored) {
+SwitchCall::Act user_act(const cluster::RecordChange& change, const std::string* stored) {
     const std::string_view before = stored != nullptr ? *stored : std::string_view();
     SwitchCall::Act act;
     act.act = change.text.empty() ? "user remove" : "user put";
@@ -36,7 +36,7 @@ SwitchCall::Act user_act(const cluster::StagedChange& change, const std::string*
     return act;
 }
 
-SwitchCall::Act tenant_act(const cluster::StagedChange& change, const cluster::UserTable& before) {
+SwitchCall::Act tenant_act(const cluster::RecordChange& change, const cluster::UserTable& before) {
     const std::string name(change.name.substr(mqtt::kTenantKeyPrefix.size()));
     if (change.text == mqtt::kForgetTenant) return {"tenant forget", name, "a tombstone", "none"};
     const auto stored = stored_tenant(before, name);
@@ -46,7 +46,7 @@ SwitchCall::Act tenant_act(const cluster::StagedChange& change, const cluster::U
             audited_tenant(wanted)};
 }
 
-SwitchCall::Act queue_act(const cluster::StagedChange& change, const cluster::UserTable& before) {
+SwitchCall::Act queue_act(const cluster::RecordChange& change, const cluster::UserTable& before) {
     const std::string name(change.name.substr(cluster::kQueueKeyPrefix.size()));
     const auto stored = stored_queue(before, name);
     const auto wanted = cluster::QueueRecord::parse(change.name, change.text);
@@ -67,9 +67,9 @@ SwitchCall::Act text_act(const char* kind, std::string_view name, std::string_vi
 
 // Only the whole stage shows which tenants will exist.
 Status check_staged_lists(const AdminTarget& target, const RulesChanges& lists,
-                          std::span<const cluster::StagedChange> changes) {
+                          std::span<const cluster::RecordChange> changes) {
     v1::AclContext context;
-    for (const cluster::StagedChange& change : changes) {
+    for (const cluster::RecordChange& change : changes) {
         const auto tenant = change.kind == cluster::RecordKind::User
                                 ? mqtt::parse_tenant(change.name, change.text)
                                 : std::nullopt;
@@ -139,7 +139,7 @@ grpc::Status SwitchCall::read_stage() {
         if (auto changes = staging_.changes_of(stage.id(), stage.parts())) {
             staged_ = std::move(*changes);
             std::ranges::copy_if(staged_, std::back_inserter(changes_),
-                                 [](const cluster::StagedChange& each) { return !each.keeps; });
+                                 [](const cluster::RecordChange& each) { return !each.keeps; });
             return grpc::Status::OK;
         }
         if (dry_run) {
@@ -193,14 +193,14 @@ grpc::Status SwitchCall::check_pruned() const {
 
 RulesChanges SwitchCall::staged_lists() const {
     RulesChanges lists;
-    for (const cluster::StagedChange& change : changes_) {
+    for (const cluster::RecordChange& change : changes_) {
         if (change.kind == cluster::RecordKind::Rules) lists.emplace(change.name, change.text);
     }
     return lists;
 }
 
 // A real run does it too, so that no connector is halted for a switch that `meta` would refuse.
-grpc::Status SwitchCall::rehearse(const std::vector<cluster::StagedChange>& of_connectors) {
+grpc::Status SwitchCall::rehearse(const std::vector<cluster::RecordChange>& of_connectors) {
     // A caller that has met conflicts asks for the rest of them by a dry run of its real stage.
     if (!whole_ && request_.stage().conflicts() == 0)
         reply_.add_warnings(
@@ -263,12 +263,12 @@ grpc::Status SwitchCall::switch_all(AdminChange& audited) {
 // The entries for the audit log. Many users are only counted, as in an import.
 std::vector<SwitchCall::Act> SwitchCall::describe(AdminChange& sum) const {
     constexpr std::ptrdiff_t kUsersAuditedSinglyMax = 100;
-    const auto users = std::ranges::count_if(changes_, [](const cluster::StagedChange& each) {
+    const auto users = std::ranges::count_if(changes_, [](const cluster::RecordChange& each) {
         return each.kind == cluster::RecordKind::User && cluster::is_user(each.name);
     });
     std::vector<Act> acts;
     std::ptrdiff_t removed = 0;
-    for (const cluster::StagedChange& change : changes_) {
+    for (const cluster::RecordChange& change : changes_) {
         if (change.kind == cluster::RecordKind::Rules) {
             const auto stored = before_.rules->find(change.name);
             acts.push_back(text_act("acl", change.name,

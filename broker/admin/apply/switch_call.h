@@ -40,7 +40,7 @@ class SwitchCall {
   private:
     [[nodiscard]] grpc::Status read_stage();
     [[nodiscard]] grpc::Status prepare_connectors();
-    [[nodiscard]] grpc::Status rehearse(const std::vector<cluster::StagedChange>& of_connectors);
+    [[nodiscard]] grpc::Status rehearse(const std::vector<cluster::RecordChange>& of_connectors);
     [[nodiscard]] RulesChanges staged_lists() const;
     [[nodiscard]] grpc::Status check_pruned() const;
     [[nodiscard]] grpc::Status switch_all(AdminChange& audited);
@@ -54,8 +54,8 @@ class SwitchCall {
     cluster::BrokerRecords before_;
     cluster::Staging staging_;  // that has the stage
     // Both are without the connectors, and point into staging_. The second has what changes a text.
-    std::vector<cluster::StagedChange> staged_;
-    std::vector<cluster::StagedChange> changes_;
+    std::vector<cluster::RecordChange> staged_;
+    std::vector<cluster::RecordChange> changes_;
     bool whole_ = true;       // false: another node has a part of this dry run
     IfRevisions conditions_;  // of connectors
     std::unique_ptr<ConnectorSwitch> connectors_;

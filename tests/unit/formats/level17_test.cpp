@@ -53,7 +53,7 @@ TEST_CASE("Stages, writers and pruned connectors keep their bytes", "[formats]")
     pruned.pruned_at_ms = 1000;
     pruned.discards = true;
     const std::string record = encode_record(pruned);
-    const std::vector<StagedChange> changes{{RecordKind::User, "u", writer, false, user},
+    const std::vector<RecordChange> changes{{RecordKind::User, "u", writer, false, user},
                                             {RecordKind::Rules, "r", "", true},
                                             {RecordKind::Connector, "c", "", false, record}};
     cluster::test::Meta meta;

@@ -34,7 +34,7 @@ struct DefinitionsMeta : Meta {
     }
 
     // A dry run, a command and a stage must all answer alike.
-    MetaAnswer change(const std::vector<StagedChange>& changes) {
+    MetaAnswer change(const std::vector<RecordChange>& changes) {
         const uint64_t digest = state.digest();
         const MetaAnswer rehearsed = MetaState::rehearse(state.records(), changes);
         REQUIRE(state.digest() == digest);
@@ -166,7 +166,7 @@ TEST_CASE("A refusal by one kind takes back the changes of the others", "[defini
     DefinitionsMeta meta;
     const std::string queue = queue_record_text("a");
     std::deque<std::string> keys;
-    std::vector<StagedChange> changes{{RecordKind::Rules, "r", {}, false, "text"}};
+    std::vector<RecordChange> changes{{RecordKind::Rules, "r", {}, false, "text"}};
     while (keys.size() <= kDeclaredQueuesMax)
         changes.push_back({RecordKind::User,
                            keys.emplace_back("#queue q" + std::to_string(keys.size())), "", false,

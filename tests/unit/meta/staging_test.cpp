@@ -16,7 +16,7 @@ struct StagingMeta : Meta {
         ask(form_of({"n1"}, 1, 1));
         ask(StartNode{NodeId(1), "n1", level});
     }
-    MetaCode stage(uint64_t id, uint32_t part, std::vector<StagedChange> changes,
+    MetaCode stage(uint64_t id, uint32_t part, std::vector<RecordChange> changes,
                    uint64_t room = kRoom) {
         return code(StageChanges{id, state.staging()->switched(), part, room, std::move(changes)});
     }
@@ -35,7 +35,7 @@ struct StagingMeta : Meta {
     }
 };
 
-StagedChange staged(RecordKind kind, std::string_view text, std::string_view was = {}) {
+RecordChange staged(RecordKind kind, std::string_view text, std::string_view was = {}) {
     return {kind, "x", text, false, text, was.empty() ? 0 : hash64(was)};
 }
 

@@ -382,7 +382,7 @@ void Process::put_rules(const std::string& name, const std::string& text, const 
         return change(cluster::ChangeRules{{{name, std::nullopt}, {name, text}}});
     const uint64_t stage = hash64(name, static_cast<uint64_t>(world_.stage.now())) | 1U;
     const uint64_t was = meta->rules()->contains(name) ? hash64(text) : 0;
-    const cluster::StagedChange list{cluster::RecordKind::Rules, name, "sim", false, text, was};
+    const cluster::RecordChange list{cluster::RecordKind::Rules, name, "sim", false, text, was};
     questions_.ask(cluster::StageChanges{stage, meta->staging()->switched(), 0, 1U << 20U, {list}},
                    kSecond_us, [change, stage](const auto&) {
                        change(cluster::SwitchStage{stage, 1});
