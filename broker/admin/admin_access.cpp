@@ -184,12 +184,10 @@ void AdminAccess::use(AdminTokens tokens) {
 
 std::optional<AdminTokens::Holder> AdminAccess::holder_of(std::string_view token) const {
     const std::string hash = encode_hex(hash_of(token));
-    for (const IssuedToken& each : issued_ ? issued_() : std::vector<IssuedToken>()) {
-        const bool same = each.hash.size() == hash.size() &&
-                          CRYPTO_memcmp(each.hash.data(), hash.data(), hash.size()) == 0;
-        const auto role = role_of(each.role);
-        if (same && role && SystemClock().wall() < each.until)
-            return AdminTokens::Holder{each.name, *role};
+    if (const std::optional<IssuedToken> issued = issued_ ? issued_(hash) : std::nullopt) {
+        const auto role = role_of(issued->role);
+        if (role && SystemClock().wall() < issued->until)
+            return AdminTokens::Holder{issued->name, *role};
     }
     const std::lock_guard lock(mutex_);
     const AdminTokens::Holder* found = tokens_ ? tokens_->find(token) : nullptr;

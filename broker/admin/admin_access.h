@@ -54,7 +54,7 @@ enum class AdminRole : uint8_t {
 
 [[nodiscard]] std::string_view to_string(AdminRole role);
 
-using IssuedTokens = std::function<std::vector<IssuedToken>()>;
+using IssuedTokens = std::function<std::optional<IssuedToken>(std::string_view hash)>;
 // A random token, whose hash is put into `record`. InvalidArgument for its name or role.
 [[nodiscard]] Result<std::string> make_token(IssuedToken& record);
 

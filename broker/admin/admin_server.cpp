@@ -326,7 +326,10 @@ class AdminServer::Impl {
           calls_(options.calls != nullptr ? *options.calls : own_calls_),
           health_service_(make_health_service(options.health)),
           access(
-              std::move(tokens), [this] { return tokens_among(*target_.definitions.users()); },
+              std::move(tokens),
+              [this](std::string_view hash) {
+                  return token_with_hash(*target_.definitions.users(), hash);
+              },
               options.jwt),
           gate(access, options.audit, log) {}
 

@@ -68,15 +68,14 @@ Result<cluster::MetaAnswer> store_marks(const AdminTarget& target,
 
 Status try_marking(const AdminTarget& target, const Log& log) {
     const cluster::BrokerRecords records = target.definitions.records();
-    const auto tenants = TenantTable::read(*records.users);
+    const auto tenants = records.users->tenants();
     if (!awaits_marks(tenants.get())) return {};
     const Result<SelectedTenants> selected = ask_for_selected(target);
     if (!selected.ok()) return selected.error();
     std::vector<mqtt::TenantRecord> marked;
     std::size_t open = 0;
     std::string waiting;
-    for (const Tenant& tenant : tenants->all()) {
-        if (!awaits_mark(tenant.record)) continue;
+    for (const Tenant& tenant : tenants->unmarked()) {
         const bool ruled =
             selected->names.contains("*") || selected->names.contains(tenant.record.name);
         if (!ruled && !selected->silent.empty()) {

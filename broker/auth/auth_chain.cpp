@@ -361,18 +361,30 @@ bool AuthChain::may_guard_lines() const {
     });
 }
 
+bool AuthChain::needs_tombstone(const PasswordUser& line) const {
+    if (other_logins_.empty()) return is_in_tenant(line);
+    return !line.groups.empty() || !std::ranges::all_of(other_logins_, [this](Login each) {
+        return open_to_password_users(each);
+    });
+}
+
+bool AuthChain::guards_line(std::string_view name) const {
+    return may_guard_lines() && std::ranges::any_of(listeners_, [&](const Listener& each) {
+               const PasswordUser* const line =
+                   each.passwords != nullptr ? each.passwords->find(name) : nullptr;
+               return line != nullptr && needs_tombstone(*line);
+           });
+}
+
 std::vector<std::string_view> AuthChain::guarded_lines() const {
     std::vector<std::string_view> names;
     if (!may_guard_lines()) return names;
-    const bool open = std::ranges::all_of(
-        other_logins_, [this](Login each) { return open_to_password_users(each); });
     std::vector<const PasswordFile*> read{nullptr};
     for (const Listener& each : listeners_) {
         if (std::ranges::count(read, each.passwords.get()) > 0) continue;
         read.push_back(each.passwords.get());
         for (const PasswordUser& line : each.passwords->all()) {
-            if (other_logins_.empty() ? is_in_tenant(line) : !open || !line.groups.empty())
-                names.push_back(line.name);
+            if (needs_tombstone(line)) names.push_back(line.name);
         }
     }
     return names;

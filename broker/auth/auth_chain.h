@@ -193,6 +193,7 @@ class AuthChain {
     // that another method could use more freely without their lines. The views live as long as the
     // chain.
     [[nodiscard]] std::vector<std::string_view> guarded_lines() const;
+    [[nodiscard]] bool guards_line(std::string_view name) const;
     [[nodiscard]] bool may_guard_lines() const;
     // The methods of this listener's chain that could let in a client as this user.
     [[nodiscard]] std::vector<Login> possible_logins(std::string_view name,
@@ -232,6 +233,7 @@ class AuthChain {
     void load_listeners(const AuthOptions& options, std::vector<AuthFault>& faults);
     void load_tokens(const TokenOptions& options, std::vector<AuthFault>& faults);
     [[nodiscard]] bool asks(AuthMethod method, uint16_t listener) const;
+    [[nodiscard]] bool needs_tombstone(const PasswordUser& line) const;
     [[nodiscard]] bool has_no_password(std::string_view name) const;
     [[nodiscard]] std::vector<std::string> stored_groups(std::string_view name,
                                                          std::string_view listener_url) const;

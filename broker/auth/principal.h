@@ -16,10 +16,14 @@
 #include "broker/net/address.h"
 #include "proto/mqtt/mount.h"
 
+namespace quorate::cluster {
+class TenantTable;
+}
+
 namespace quorate::broker {
 
+using cluster::TenantTable;
 struct ClientRules;  // broker/access/access_rules.h
-class TenantTable;   // broker/tenants/tenant_table.h
 
 enum class AuthMethod : uint8_t { Certificate, ClusterUsers, PasswordFile, Jwt, Scram, Hook };
 

@@ -72,6 +72,12 @@ bool encode_fields(ApiCall& call, const Json& fields) try {
     return false;
 }
 
+// A method whose list is cut here may be able to leave out the rest. The two further items are that
+// of the key itself, and one that shows whether another page follows.
+void ask_for_part(ApiCall& call, uint32_t items) {
+    static_cast<void>(encode_fields(call, {{"start", call.view.key}, {"limit", items + 2}}));
+}
+
 // A cursor is in hexadecimal digits, so that it fits into a URL as it is.
 Status read_paging(Arguments& arguments, ApiCall& call) {
     RestView& view = call.view;
@@ -80,6 +86,7 @@ Status read_paging(Arguments& arguments, ApiCall& call) {
         return bad_call(fmt::format("expected a limit from 1 to {}", kPageItemsMax));
     const auto after = decode_hex(arguments["after"]);
     view.key = after.value_or("");
+    if (!view.route->key.empty()) ask_for_part(call, view.limit);
     const Json fields{{"limit", view.limit}, {"after", view.key}};
     if (after && (!view.route->key.empty() || encode_fields(call, fields))) return {};
     return bad_call("invalid parameter after: expected the `next` of an earlier page");
@@ -97,6 +104,7 @@ Status read_url(const std::string& query, Arguments& arguments, ApiCall& call) {
     if (Status read = read_query(query, known, arguments); !read.ok()) return read;
     if (route.body == Body::Item) {
         call.view.key = arguments.begin()->second;
+        ask_for_part(call, 0);
         return {};
     }
     for (const RestParameter& each : parameters) {

@@ -5,6 +5,7 @@
 // a few thousand messages at most.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -25,9 +26,11 @@ constexpr uint64_t kWaitingPageBytes = 256U << 10U;
 void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestion::Groups& asked,
                      v1::WaitingPart& out) {
     const cluster::ShardState& state = shard.state();
-    for (const std::string& name : state.groups()) {
+    const std::set<std::string> named(asked.also().begin(), asked.also().end());
+    for (const std::string& name :
+         asked.only() ? std::vector(named.begin(), named.end()) : state.groups()) {
         const cluster::ShardState::GroupQueue queue = state.group_queue(name);
-        if (queue.declared == nullptr && std::ranges::count(asked.also(), name) == 0) continue;
+        if (queue.declared == nullptr && !named.contains(name)) continue;
         const auto group = state.group(name);
         if (!group) continue;
         v1::WaitingPart::Group& added = *out.add_groups();

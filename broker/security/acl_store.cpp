@@ -9,6 +9,7 @@
 #include "broker/access/lifted_denies.h"
 #include "broker/access/rules_text.h"
 #include "broker/security/access_question.h"
+#include "broker/security/affected_by.h"
 #include "broker/security/rule_findings.h"
 #include "broker/tenants/unmarked.h"
 
@@ -50,16 +51,6 @@ Status check_not_emptied(const Config& config, const AccessRules* before, const 
     return {};
 }
 
-// A new tenant has no clients, and nobody has a subscription under its prefix.
-bool changes_rights(const TenantTable* before, const TenantTable* now) {
-    if (before == nullptr) return false;
-    return std::ranges::any_of(before->all(), [now](const Tenant& tenant) {
-        const Tenant* const same = now != nullptr ? now->find(tenant.record.name) : nullptr;
-        return same == nullptr || same->record.access != tenant.record.access ||
-               same->record.removed != tenant.record.removed;
-    });
-}
-
 }  // namespace
 
 Status AclStore::open(const AclFile* carried) {
@@ -70,14 +61,18 @@ Status AclStore::open(const AclFile* carried) {
         if (!of_file.ok()) return of_file.error();
         file_.rules = std::move(of_file).value();
     }
-    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_);
+    ParsedLists lists = lists_;
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_, &lists);
     if (!all.ok()) return Error{all.error().code, "invalid cluster ACL: " + all.error().message};
     note_openness(all->get());
-    use_rules(std::move(all).value());
+    use_rules(std::move(all).value(), std::move(lists));
     return {};
 }
 
-void AclStore::use_rules(std::shared_ptr<const AccessRules> rules) {
+void AclStore::use_rules(std::shared_ptr<const AccessRules> rules, ParsedLists lists) {
+    if (joined_file_ != file_.rules) affected_.add_everybody();
+    add_affected_by_lists(lists_, lists, affected_);
+    findings_due_ = true;
     std::vector<std::string> warnings;
     if (!cluster_rules_->empty()) warnings = dead_rule_warnings(file_.rules.get(), rules.get());
     for (const std::string& warning : warnings) {
@@ -89,23 +84,33 @@ void AclStore::use_rules(std::shared_ptr<const AccessRules> rules) {
     const std::lock_guard lock(rules_mutex_);
     rules_ = std::move(rules);
     joined_file_ = file_.rules;
+    lists_ = std::move(lists);
+}
+
+ParsedLists AclStore::parsed_lists() const {
+    const std::lock_guard lock(rules_mutex_);
+    return lists_;
 }
 
 void AclStore::follow_users(std::shared_ptr<const AuthChain> users,
                             std::shared_ptr<const QueueRules> queues) {
     logins_give_rights_ = !config_.auth.jwt.keys.empty() || !config_.auth.hook.url.empty();
+    std::vector<std::string> unsettled = unsettled_listeners(config_);
+    findings_due_ = findings_due_ || unsettled != unsettled_ || queues != queues_;
     {
         const std::lock_guard lock(rules_mutex_);
-        unsettled_ = unsettled_listeners(config_);
+        unsettled_ = std::move(unsettled);
         queues_ = std::move(queues);
         users_ = std::move(users);
     }
-    log_findings();
+    if (std::exchange(findings_due_, false)) log_findings();
 }
 
 bool AclStore::follow_tenants(std::shared_ptr<const TenantTable> tenants) {
     if (tenants == tenants_) return false;
-    const bool changed = rules_ != nullptr && changes_rights(tenants_.get(), tenants.get());
+    const bool changed = rules_ != nullptr && add_affected_by_tenants(tenants_.get(), tenants.get(),
+                                                                      rules_.get(), affected_);
+    findings_due_ = true;
     if (changed) ++rules_version_;
     const std::lock_guard lock(rules_mutex_);
     tenants_ = std::move(tenants);
@@ -161,8 +166,9 @@ std::vector<std::string> AclStore::opened_by_lists(const RulesChanges& changes, 
     // Most lists deny nothing, and parsing all of them takes a while.
     const auto may_deny = [](const auto& list) { return list.second.contains("deny"); };
     if (std::ranges::none_of(*stored, may_deny)) return {};
-    const auto before = join_access_rules(nullptr, *stored, {}, true);
-    const auto after = join_access_rules(nullptr, lists_after(*stored, changes), {}, true);
+    ParsedLists known = parsed_lists();
+    const auto before = join_access_rules(nullptr, *stored, {}, true, &known);
+    const auto after = join_access_rules(nullptr, lists_after(*stored, changes), {}, true, &known);
     if (!before.ok() || !after.ok()) return {};
     const auto pointers = [](const AccessRules& rules) {
         std::vector<const AccessRule*> all;
@@ -247,7 +253,8 @@ bool AclStore::take_cluster_rules(const cluster::BrokerRecords& records) {
 }
 
 bool AclStore::renew_rules() {
-    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_);
+    ParsedLists lists = lists_;
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_, &lists);
     metrics_.set<Metric::SecurityFileStale>(SecurityFile::Acl, all.ok() && !file_.stale ? 0 : 1);
     if (!all.ok()) {
         log_.error({"cluster_acl_invalid", "cluster ACL is invalid; keeping the previous rules"},
@@ -257,7 +264,7 @@ bool AclStore::renew_rules() {
     note_openness(all->get());
     if (*all == nullptr && rules_ == nullptr) return true;
     ++rules_version_;
-    use_rules(std::move(all).value());
+    use_rules(std::move(all).value(), std::move(lists));
     return true;
 }
 
@@ -265,8 +272,9 @@ Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const RulesChang
                                                                 bool open) const {
     if (changes.empty()) return rules_;
     const bool closes = !cluster_rules_->empty() && cluster_.has(cluster::Feature::ClosedRights);
+    ParsedLists known = lists_;
     return join_access_rules(file_.rules, lists_after(*cluster_rules_, changes), listener_urls_,
-                             !open && (closed_ || closes));
+                             !open && (closed_ || closes), &known);
 }
 
 Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::string& text) const {

@@ -8,8 +8,10 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "broker/access/affected_clients.h"
 #include "broker/admin_types/acl_target.h"
 #include "broker/admin_types/security.h"
 #include "broker/security/access_file.h"
@@ -53,6 +55,9 @@ class AclStore {
     // True: a tenant's mark has changed or it has gone, so the rules count as another version.
     bool follow_tenants(std::shared_ptr<const TenantTable> tenants);
 
+    // The clients whose rights may have changed with the versions since the last call.
+    [[nodiscard]] AffectedClients take_affected() { return std::exchange(affected_, {}); }
+
     [[nodiscard]] const AclFile& file() const { return file_; }
     // Null until `meta` has reached this start of the node.
     [[nodiscard]] const cluster::MetaRules* cluster_rules() const { return cluster_rules_.get(); }
@@ -85,7 +90,8 @@ class AclStore {
     [[nodiscard]] Status check_marked(const AccessRules* fresh) const;
     void log_findings();
     void note_openness(const AccessRules* rules);
-    void use_rules(std::shared_ptr<const AccessRules> rules);
+    void use_rules(std::shared_ptr<const AccessRules> rules, ParsedLists lists);
+    [[nodiscard]] ParsedLists parsed_lists() const;
 
     const Config& config_;
     cluster::Cluster& cluster_;
@@ -105,6 +111,9 @@ class AclStore {
     std::shared_ptr<const AuthChain> users_;          // guarded by rules_mutex_
     std::shared_ptr<const TenantTable> tenants_;      // likewise
     std::shared_ptr<const QueueRules> queues_;        // likewise
+    ParsedLists lists_;                               // likewise; those in rules_
+    AffectedClients affected_;
+    bool findings_due_ = true;  // Rules, tenants or options have changed since log_findings().
     std::vector<std::string> logged_warnings_;
     std::vector<std::string> logged_findings_;
     uint64_t rules_version_ = 1;

@@ -33,17 +33,33 @@ std::shared_ptr<const BanList> joined_bans(std::shared_ptr<const BanList> of_fil
     if (users == nullptr || users->entries().below(kBanKeyPrefix).empty()) return of_file;
     return std::make_shared<const BanList>(BanList::joined(
         std::move(of_file), [records = std::move(users)](bool user, std::string_view name) {
-            const std::string* const text = records->find(ban_prefix(user).append(name));
-            return text != nullptr ? end_of_ban(*text) : BanList::Time(0);
+            return stored_ban(*records, {user, std::string(name)}).value_or(BanList::Time(0));
         }));
 }
 
-ClusterBans bans_among(const cluster::MetaUsers& users) {
+ClusterBans bans_among(const cluster::MetaUsers& users, std::string_view start, std::size_t limit,
+                       std::chrono::milliseconds ending_after) {
     ClusterBans out;
-    for (const auto& [key, text] : users.entries().below(kBanKeyPrefix)) {
-        if (auto banned = banned_under(key)) out.emplace(std::move(*banned), end_of_ban(text));
+    for (const bool user : {false, true}) {
+        const std::string prefix = ban_prefix(user);
+        const std::size_t others = out.size();
+        for (const auto& [key, text] : users.entries().below(prefix, start)) {
+            if (out.size() - others == limit) break;
+            if (const auto until = end_of_ban(text); until > ending_after)
+                out.emplace(Banned{user, key.substr(prefix.size())}, until);
+        }
     }
     return out;
+}
+
+std::size_t ban_count(const cluster::MetaUsers& users) {
+    return static_cast<std::size_t>(std::ranges::distance(users.entries().below(kBanKeyPrefix)));
+}
+
+std::optional<std::chrono::milliseconds> stored_ban(const cluster::MetaUsers& users,
+                                                    const Banned& banned) {
+    const std::string* const text = users.find(ban_prefix(banned.user) + banned.name);
+    return text != nullptr ? std::optional(end_of_ban(*text)) : std::nullopt;
 }
 
 UserOrder ban_order(const Banned& banned, std::optional<std::chrono::milliseconds> until) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,12 @@
 namespace quorate::broker {
 
 [[nodiscard]] std::vector<IssuedToken> tokens_among(const cluster::MetaUsers& users);
+[[nodiscard]] std::size_t token_count(const cluster::MetaUsers& users);
+[[nodiscard]] std::optional<IssuedToken> token_named(const cluster::MetaUsers& users,
+                                                     std::string_view name);
+// Its time does not tell how much of a stored hash agrees.
+[[nodiscard]] std::optional<IssuedToken> token_with_hash(const cluster::MetaUsers& users,
+                                                         std::string_view hash);
 // What `meta` is told. Without a hash the token is revoked.
 [[nodiscard]] UserOrder token_order(const IssuedToken& token);
 

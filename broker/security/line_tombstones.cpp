@@ -17,10 +17,14 @@ void LineTombstones::follow(const std::shared_ptr<const AuthChain>& chain) {
     }
     if (chain == nullptr || thread_.running()) return;
     const Clock::time_point now = Clock::now();
-    if (now < next_run_ || (written_.lock() == chain && now < next_look_) ||
+    if (now < next_run_ || (written_ == chain && now < next_look_) ||
         !cluster_.has(cluster::Feature::ClosedRights))
         return;
-    if (!chain->may_guard_lines() && cluster_.users()->removed_count() == 0) return;
+    if (!chain->may_guard_lines() && cluster_.users()->removed_count() == 0) {
+        written_ = nullptr;
+        users_ = nullptr;
+        return;
+    }
     next_look_ = now + std::chrono::seconds(5);
     const auto round = [this, chain] {
         if (!update(chain)) next_run_ = Clock::now() + std::chrono::seconds(1);
@@ -47,53 +51,66 @@ bool LineTombstones::update(const std::shared_ptr<const AuthChain>& chain) {
         if (each.state != cluster::NodeState::Gone) members.insert(each.node);
     }
     if (!members.contains(summary->self)) return false;
-    if (written_.lock() == chain && members == members_) return true;
+    if (written_ == chain && members == members_) return true;
     const Clock::time_point began = Clock::now();
-    Notes notes = changed_notes(*chain, *users, members);
-    notes.append_range(new_notes(*chain, *users));
-    // Reading a large file again after each change of the users takes a twentieth of a core.
+    using Entry = cluster::UserTable::Entry;
+    Notes notes;
+    std::vector<std::string_view> guarded;
+    // Lines for which there was no room are tried again.
+    if (users_ == nullptr || !written_->has_files_of(*chain) || members != members_ || warned_) {
+        for (const Entry& entry : users->entries().below(cluster::kRemovedKeyPrefix))
+            check_note(*chain, entry, members, notes);
+        guarded = chain->guarded_lines();
+    } else {
+        users->entries().changes_since(users_->entries(), [&](const Entry* was, const Entry* is) {
+            std::string_view name = (is != nullptr ? is : was)->first;
+            if (name.starts_with(cluster::kRemovedKeyPrefix)) {
+                name.remove_prefix(cluster::kRemovedKeyPrefix.size());
+                if (is != nullptr) check_note(*chain, *is, members, notes);
+            }
+            if (is == nullptr && chain->guards_line(name)) guarded.push_back(name);
+        });
+    }
+    notes.append_range(new_notes(*chain, *users, guarded));
+    // Reading a large file again and again takes a twentieth of a core.
     next_run_ = Clock::now() + 20 * (Clock::now() - began);
+    // What is written here may be forgotten before the next look, which would then see no change.
+    users_ = notes.empty() ? users : nullptr;
     if (!write(notes)) return false;
     written_ = chain;
     members_ = std::move(members);
     return true;
 }
 
-LineTombstones::Notes LineTombstones::changed_notes(const AuthChain& chain,
-                                                    const cluster::MetaUsers& users,
-                                                    const std::set<NodeId>& members) const {
+void LineTombstones::check_note(const AuthChain& chain, const cluster::UserTable::Entry& tombstone,
+                                const std::set<NodeId>& members, Notes& notes) const {
     using cluster::LineMark;
     const NodeId self = node_of(cluster_.incarnation());
-    Notes notes;
-    users.scan(cluster::kRemovedKeyPrefix, [&](const cluster::UserTable::Entry& entry) {
-        const std::string_view key = entry.first;
-        if (!key.starts_with(cluster::kRemovedKeyPrefix)) return false;
-        const std::optional<cluster::LineNote> note = cluster::LineNote::read(entry.second);
-        if (!note) return true;
-        cluster::LineNote change;
-        const std::string_view name = key.substr(cluster::kRemovedKeyPrefix.size());
-        const bool has = chain.in_password_file(name);
-        const LineMark mark = has ? LineMark::Has : LineMark::Lost;
-        const auto own = note->marks.find(self);
-        if (own == note->marks.end() ? has : own->second != mark) change.marks[self] = mark;
-        for (const auto& each : note->marks) {
-            if (!members.contains(each.first)) change.marks[each.first] = LineMark::Retired;
-        }
-        // Only one node corrects the tenant, or nodes with different files would do so for ever.
-        const bool first = own != note->marks.end() && own == note->marks.begin();
-        const std::string_view tenant = chain.tenant_of_line(name);
-        if (tenant != note->tenant && (note->tenant.empty() || first)) change.tenant = tenant;
-        if (!change.marks.empty() || !change.tenant.empty()) notes.emplace_back(key, change.text());
-        return true;
-    });
-    return notes;
+    const std::string_view key = tombstone.first;
+    const std::optional<cluster::LineNote> note = cluster::LineNote::read(tombstone.second);
+    if (!note) return;
+    cluster::LineNote change;
+    const std::string_view name = key.substr(cluster::kRemovedKeyPrefix.size());
+    const bool has = chain.in_password_file(name);
+    const LineMark mark = has ? LineMark::Has : LineMark::Lost;
+    const auto own = note->marks.find(self);
+    if (own == note->marks.end() ? has : own->second != mark) change.marks[self] = mark;
+    for (const auto& each : note->marks) {
+        if (!members.contains(each.first)) change.marks[each.first] = LineMark::Retired;
+    }
+    // Only one node corrects the tenant, or nodes with different files would do so for ever.
+    const bool first = own != note->marks.end() && own == note->marks.begin();
+    const std::string_view tenant = chain.tenant_of_line(name);
+    if (tenant != note->tenant && (note->tenant.empty() || first)) change.tenant = tenant;
+    if (!change.marks.empty() || !change.tenant.empty()) notes.emplace_back(key, change.text());
 }
 
 LineTombstones::Notes LineTombstones::new_notes(const AuthChain& chain,
-                                                const cluster::MetaUsers& users) {
+                                                const cluster::MetaUsers& users,
+                                                std::span<const std::string_view> guarded) {
     cluster::LineNote note{{{node_of(cluster_.incarnation()), cluster::LineMark::Has}}};
     Notes notes;
-    for (const std::string_view name : chain.guarded_lines()) {
+    for (const std::string_view name : guarded) {
         if (name.size() > cluster::kMetaTextMax || users.contains(name)) continue;
         std::string key = cluster::removed_key(name);
         if (users.contains(key)) continue;

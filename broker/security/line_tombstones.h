@@ -12,6 +12,7 @@
 #include <memory>
 #include <mutex>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -44,9 +45,11 @@ class LineTombstones {
 
     // These run on its own thread. False: it has to be repeated.
     [[nodiscard]] bool update(const std::shared_ptr<const AuthChain>& chain);
-    [[nodiscard]] Notes new_notes(const AuthChain& chain, const cluster::MetaUsers& users);
-    [[nodiscard]] Notes changed_notes(const AuthChain& chain, const cluster::MetaUsers& users,
-                                      const std::set<NodeId>& members) const;
+    [[nodiscard]] Notes new_notes(const AuthChain& chain, const cluster::MetaUsers& users,
+                                  std::span<const std::string_view> guarded);
+    // Adds a note if the tombstone needs another mark or tenant.
+    void check_note(const AuthChain& chain, const cluster::UserTable::Entry& tombstone,
+                    const std::set<NodeId>& members, Notes& notes) const;
     [[nodiscard]] bool write(const Notes& notes);
 
     cluster::Cluster& cluster_;
@@ -54,9 +57,10 @@ class LineTombstones {
     const Log log_;
     mutable std::mutex mutex_;
     std::shared_ptr<const AuthChain> chain_;  // guarded by mutex_
-    // The next five belong to the own thread while it is running.
-    std::weak_ptr<const AuthChain> written_;  // a change of the cluster's users makes a new chain
-    std::set<NodeId> members_;                // when `written_` was
+    // The next six belong to the own thread while it is running.
+    std::shared_ptr<const AuthChain> written_;  // a change of the cluster's users makes a new chain
+    std::set<NodeId> members_;                  // when `written_` was
+    std::shared_ptr<const cluster::MetaUsers> users_;  // that needed no note; null: all is read
     Clock::time_point next_run_;
     Clock::time_point next_look_;  // at the members, whose change makes no new chain
     bool warned_ = false;

@@ -356,7 +356,7 @@ void Reconfigurer::tell_loops(const AffectedClients& logins) {
     // No client may meet the new rules with its old groups, or the other way round.
     parts_.loops.post([options = loop_options(), rules = parts_.acl.rules(),
                        version = parts_.acl.version(), logins,
-                       ruled = AffectedClients::everybody()](FrontEnd& loop) {
+                       ruled = parts_.acl.take_affected()](FrontEnd& loop) {
         loop.reconfigure(options, logins);
         if (loop.rules_version() != version) loop.set_rules(rules, version, ruled);
     });

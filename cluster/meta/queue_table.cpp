@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/meta/user_table.h"
+#include "proto/mqtt/mount.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
@@ -58,8 +58,12 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
     return record;
 }
 
-QueueTable::Shared QueueTable::read(const UserTable& records, Shared) {  // TRANSIT
-    return records.queues();
+std::ranges::subrange<QueueTable::Queues::Iterator> QueueTable::of_tenant(
+    std::string_view tenant, std::string_view start) const {
+    std::string prefix = mqtt::Mount::of_tenant(tenant, "_/").share_name("_");
+    prefix.pop_back();
+    if (start > prefix && !start.starts_with(prefix)) return {};
+    return records_.below(prefix, start.starts_with(prefix) ? start.substr(prefix.size()) : "");
 }
 
 const QueueRecord* QueueTable::of_group(std::string_view share_name,

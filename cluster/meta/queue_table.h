@@ -10,7 +10,8 @@
 // otherwise 1. The second form is for a CrossTenant other than Unmarked, and needs
 // Feature::ClosedRights.
 //
-// Pure. Thread: any; immutable once shared. Errors: a malformed text yields no record. Spec: G18, R-17.
+// Pure. Thread: any; immutable once shared. Errors: a malformed text yields no record. Spec: G18,
+//
 #pragma once
 
 #include <memory>
@@ -22,8 +23,6 @@
 #include "cluster/sessions/queue_settings.h"
 
 namespace quorate::cluster {
-
-class UserTable;  // TRANSIT
 
 inline constexpr std::string_view kQueueKeyPrefix = "#queue ";
 
@@ -49,15 +48,18 @@ class QueueTable {
 
     using Queues = SharedSet<QueueRecord, &QueueRecord::name>;
 
-    [[nodiscard]] static Shared read(const UserTable& records, Shared earlier = nullptr);  // TRANSIT
-
     // These two require that the table is not shared yet.
     void put(QueueRecord record) { records_.put(std::move(record)); }
     void erase(std::string_view name) { records_.erase(name); }
 
     [[nodiscard]] const Queues& all() const { return records_; }
+    // Those of one tenant, from the stored name `start` on.
+    [[nodiscard]] std::ranges::subrange<Queues::Iterator> of_tenant(
+        std::string_view tenant, std::string_view start = {}) const;
     // These return null if there is no such queue. of_group() also accepts its dead-letter group.
-    [[nodiscard]] const QueueRecord* find(std::string_view name) const { return records_.find(name); }
+    [[nodiscard]] const QueueRecord* find(std::string_view name) const {
+        return records_.find(name);
+    }
     [[nodiscard]] const QueueRecord* of_group(std::string_view share_name,
                                               std::string_view filter) const;
 

@@ -56,9 +56,6 @@ class SharedSet {
         std::size_t at_ = 0;
     };
 
-    SharedSet() = default;
-    SharedSet(std::span<const T>) {}  // TRANSIT
-
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] Iterator begin() const { return seek(root_.get(), {}, false); }

@@ -3,18 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/meta/user_table.h"
 #include "proto/mqtt/topic.h"
 
-namespace quorate::broker {
+namespace quorate::cluster {
 
 TenantTable::TenantTable(std::vector<mqtt::TenantRecord> records) {
     for (mqtt::TenantRecord& record : records)
         put(std::move(record));
-}
-
-std::shared_ptr<const TenantTable> TenantTable::read(const UserTable& records) {  // TRANSIT
-    return records.tenants();
 }
 
 void TenantTable::put(mqtt::TenantRecord record) {
@@ -82,4 +77,4 @@ std::vector<const Tenant*> TenantTable::overlapping(std::string_view prefix,
     return found;
 }
 
-}  // namespace quorate::broker
+}  // namespace quorate::cluster

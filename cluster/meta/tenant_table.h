@@ -17,12 +17,7 @@
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
 
-namespace quorate::cluster { class UserTable; }  // TRANSIT
-
-namespace quorate::broker {
-
-using cluster::SharedSet;  // TRANSIT
-using cluster::UserTable;  // TRANSIT
+namespace quorate::cluster {
 
 struct Tenant {
     mqtt::TenantRecord record;
@@ -46,10 +41,6 @@ class TenantTable {
 
     // Requires: no prefix begins another.
     explicit TenantTable(std::vector<mqtt::TenantRecord> records = {});
-    [[nodiscard]] static std::shared_ptr<const TenantTable> read(const UserTable& records);  // TRANSIT
-    [[nodiscard]] std::size_t index_of(const Tenant& tenant) const {  // TRANSIT
-        return static_cast<std::size_t>(std::ranges::distance(live_.begin(), live_.from(tenant.name()).begin()));  // TRANSIT
-    }  // TRANSIT
 
     // These two require that the table is not shared yet. `name` must not lie in the table.
     void put(mqtt::TenantRecord record);
@@ -67,7 +58,8 @@ class TenantTable {
     [[nodiscard]] std::size_t size() const { return live_.size() + tombstones_.size(); }
     // False: two of them have the same prefix, which only a change that `meta` refuses can cause.
     [[nodiscard]] bool has_distinct_prefixes() const { return by_prefix_.size() == size(); }
-    // The tenants and tombstones whose prefix begins `prefix` or begins with it. It stops at `most`.
+    // The tenants and tombstones whose prefix begins `prefix` or begins with it. It stops at
+    // `most`.
     [[nodiscard]] std::vector<const Tenant*> overlapping(std::string_view prefix,
                                                          std::size_t most = SIZE_MAX) const;
 
@@ -101,4 +93,4 @@ class TenantTable {
     uint32_t levels_max_ = 0;
 };
 
-}  // namespace quorate::broker
+}  // namespace quorate::cluster

@@ -23,12 +23,10 @@
 
 #include "cluster/meta/shared_set.h"
 
-namespace quorate::broker { class TenantTable; }  // TRANSIT
-
 namespace quorate::cluster {
 
 class QueueTable;
-using broker::TenantTable;  // TRANSIT
+class TenantTable;
 
 struct TextChange {
     std::string_view name;

@@ -798,7 +798,7 @@ void Cluster::set_client_events(bool clients, bool online) {
     }
 }
 
-// style-exempt(shared_ptr): see QueueTable::read
+// style-exempt(shared_ptr): see QueueTable::Shared
 void Cluster::set_queues(std::shared_ptr<const QueueTable> table, uint64_t rules_version) {
     const uint64_t cluster = impl_->nodes->meta().newest_view().state->cluster_id();
     if (!impl_->queues.set({std::move(table), cluster, rules_version})) return;

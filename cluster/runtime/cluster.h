@@ -298,7 +298,7 @@ class Cluster {
     [[nodiscard]] std::map<std::string, uint64_t> declared_backlogs() const;
     // Before obey() for the records that `table` was read from. `rules_version` changes with the
     // ACL rules. Thread: any.
-    // style-exempt(shared_ptr): see QueueTable::read
+    // style-exempt(shared_ptr): see QueueTable::Shared
     void set_queues(std::shared_ptr<const QueueTable> table, uint64_t rules_version);
     void set_disk_marks(storage::DiskMarks marks);
     [[nodiscard]] Cadence& cadence();

@@ -63,7 +63,7 @@ grpc::Status finish_queue_removal(const AdminTarget& target, const grpc::ServerC
     const auto drained_by = std::chrono::steady_clock::now() + kQueueDrainsWithin;
     std::vector<cluster::QueueRecord> left(queues.begin(), queues.end());
     for (ChangeWait wait(context); !left.empty();) {
-        const QueueSurvey survey(target, {}, QueueSurvey::Shards::All);
+        const QueueSurvey survey(target, left, QueueSurvey::Shards::All);
         std::erase_if(left, [&survey](const cluster::QueueRecord& each) {
             return survey.missing().empty() && survey.group(each.group()).settings().empty() &&
                    survey.group(cluster::dead_letter_group(each.group())).settings().empty();

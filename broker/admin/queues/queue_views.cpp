@@ -159,14 +159,27 @@ std::string reach_warning(const cluster::QueueRecord& record, const TenantTable*
         return {};
     if (!tenants->all().empty() && mqtt::reaches_below(record.filter, "$dead-letter/"))
         return "the queue stores the dead letters of tenants' messages only with --cross-tenant";
-    for (const Tenant& each : tenants->all()) {
-        if (!mqtt::reaches_tenant(record.filter, each.record.name, each.record.prefix)) continue;
-        return fmt::format(
-            "the filter also matches topics of tenants, such as {}, which the queue stores only "
-            "with --cross-tenant",
-            each.record.name);
+    const auto is_reached = [&record](const Tenant& each) {
+        return !each.record.removed &&
+               mqtt::reaches_tenant(record.filter, each.record.name, each.record.prefix);
+    };
+    const Tenant* reached = nullptr;
+    // The levels before the first wildcard narrow the search, if there are any.
+    const std::string levels = (record.filter + '/').substr(0, record.filter.find_first_of("+#"));
+    if (levels.empty() || levels.starts_with('$')) {
+        const auto found = std::ranges::find_if(tenants->all(), is_reached);
+        if (found != tenants->all().end()) reached = &*found;
+    } else {
+        for (const Tenant* const each : tenants->overlapping(levels)) {
+            if (is_reached(*each) && (reached == nullptr || each->name() < reached->name()))
+                reached = each;
+        }
     }
-    return {};
+    if (reached == nullptr) return {};
+    return fmt::format(
+        "the filter also matches topics of tenants, such as {}, which the queue stores only with "
+        "--cross-tenant",
+        reached->name());
 }
 
 std::string audited_queue(const std::optional<cluster::QueueRecord>& record) {
@@ -187,6 +200,7 @@ QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::Que
     : target_(target) {
     v1::WaitingQuestion question;
     v1::WaitingQuestion::Groups& asked = *question.mutable_groups();
+    asked.set_only(!queues.empty());
     std::set<ShardId> wanted;
     for (const cluster::QueueRecord& each : queues) {
         std::vector<std::string> names = aliased_groups(each);

@@ -12,6 +12,7 @@
 #include <quorate/v1/queues.pb.h>
 
 #include "broker/admin/admin_target.h"
+#include "broker/tenants/tenant_table.h"
 #include "cluster/meta/queue_table.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/tenant_record.h"
@@ -21,8 +22,6 @@ class Status;
 }
 
 namespace quorate::broker {
-
-class TenantTable;
 
 // Each shard walks all of them at each change, and one answer between nodes lists them.
 
@@ -56,7 +55,7 @@ class QueueSurvey {
   public:
     enum class Shards : uint8_t { All, Homes };
 
-    // `queues` also names the ordinary groups that are asked about.
+    // It asks for the groups of `queues`, also ordinary ones; without any, for all declared ones.
     QueueSurvey(const AdminTarget& target, std::span<const cluster::QueueRecord> queues,
                 Shards shards);
 

@@ -66,15 +66,16 @@ class ApplyService final : public v1::Apply::Service {
         const v1::ApplyBeginRequest& options = request->stage().options();
         AdminChange& audited = AdminCall::of(*context).change;
         if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
-        const auto before = cluster::QueueTable::read(*target_.definitions.users());
-        std::vector pruned(before->all().begin(), before->all().end());
+        const auto before = target_.definitions.users()->queues();
         grpc::Status switched =
             SwitchCall({target_, log_, *context}, *request, *reply).run(audited);
         if (!switched.ok() || options.dry_run()) return switched;
-        std::erase_if(pruned,
-                      [records = target_.definitions.users()](const cluster::QueueRecord& each) {
-                          return stored_queue(*records, each.name).has_value();
-                      });
+        using cluster::QueueRecord;
+        std::vector<QueueRecord> pruned;
+        target_.definitions.users()->queues()->all().changes_since(
+            before->all(), [&pruned](const QueueRecord* was, const QueueRecord* is) {
+                if (is == nullptr) pruned.push_back(*was);
+            });
         return finish_queue_removal(target_, *context, pruned, request->delete_data());
     }
 

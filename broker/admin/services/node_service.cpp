@@ -235,12 +235,16 @@ class NodeService final : public v1::Nodes::Service {
                            v1::Ban* reply) override {
         return unban(*context, banned_by(*request, true), *request, *reply);
     }
-    grpc::Status BanList(grpc::ServerContext*, const v1::ClusterStatusRequest*,
+    grpc::Status BanList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                          v1::BanListReply* reply) override {
-        for (const auto& [banned, until] : bans_among(*target_.definitions.users())) {
-            if (until > SystemClock().wall())
-                *(banned.user ? reply->add_user_bans() : reply->add_bans()) = ban_of(banned, until);
-        }
+        return BanPage(context, &v1::BanPageRequest::default_instance(), reply);
+    }
+    grpc::Status BanPage(grpc::ServerContext*, const v1::BanPageRequest* request,
+                         v1::BanListReply* reply) override {
+        const std::size_t limit = request->limit() != 0 ? request->limit() : SIZE_MAX;
+        for (const auto& [banned, until] : bans_among(
+                 *target_.definitions.users(), request->start(), limit, SystemClock().wall()))
+            *(banned.user ? reply->add_user_bans() : reply->add_bans()) = ban_of(banned, until);
         return grpc::Status::OK;
     }
 
@@ -341,11 +345,9 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status unban(const grpc::ServerContext& context, const Banned& id,
                        const v1::BanRequest& request, v1::Ban& reply) const {
         AdminChange& change = AdminCall::of(context).change;
-        const ClusterBans bans = bans_among(*target_.definitions.users());
-        const auto found = bans.find(id);
-        if (found == bans.end())
-            return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
-        reply = ban_of(id, found->second);
+        const std::optional<milliseconds> until = stored_ban(*target_.definitions.users(), id);
+        if (!until) return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
+        reply = ban_of(id, *until);
         change = {told(reply), "none"};
         return request.dry_run() ? grpc::Status::OK : change_ban(id, std::nullopt);
     }
@@ -367,10 +369,12 @@ class NodeService final : public v1::Nodes::Service {
         const milliseconds now = SystemClock().wall();
         const std::chrono::seconds lasts(request.seconds());
         const milliseconds until = request.seconds() == 0 ? milliseconds::max() : now + lasts;
-        const ClusterBans bans = bans_among(*target_.definitions.users());
+        const auto records = target_.definitions.users();
+        const std::optional<milliseconds> before = stored_ban(*records, id);
         reply = ban_of(id, until);
-        change = {bans.contains(id) ? told(ban_of(id, bans.at(id))) : "none", told(reply)};
-        if (!bans.contains(id) && bans.size() >= kBansMax) {
+        change = {before ? told(ban_of(id, *before)) : "none", told(reply)};
+        if (!before && ban_count(*records) >= kBansMax) {
+            const ClusterBans bans = bans_among(*records);
             const auto first = std::ranges::min_element(bans, {}, &ClusterBans::value_type::second);
             if (first->second > now) {
                 return {grpc::StatusCode::FAILED_PRECONDITION,

@@ -47,14 +47,27 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status DeclaredQueueList(Context*, const v1::DeclaredQueueListRequest* request,
                                    v1::DeclaredQueueListReply* reply) override {
         const cluster::BrokerRecords records = target_.definitions.records();
-        const auto table = cluster::QueueTable::read(*records.users);
-        if (table->all().empty()) return grpc::Status::OK;
-        const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
-        for (const QueueRecord& each : table->all()) {
-            if (request->tenant().empty() ||
-                mqtt::tenant_of_share_name(each.name) == request->tenant())
-                describe(survey, records, each, *reply->add_queues());
+        const auto table = records.users->queues();
+        const std::string& tenant = request->tenant();
+        const uint32_t limit = request->limit();
+        std::vector<QueueRecord> page;
+        for (const QueueRecord& each : tenant.empty()
+                                           ? table->all().from(request->after())
+                                           : table->of_tenant(tenant, request->after())) {
+            if (each.name == request->after()) continue;
+            if (limit != 0 && page.size() == limit) {
+                reply->set_next(page.back().name);
+                break;
+            }
+            page.push_back(each);
         }
+        if (page.empty()) return grpc::Status::OK;
+        // Naming the queues to every shard pays only for a part of them.
+        const bool whole = page.size() == table->all().size();
+        const QueueSurvey survey(target_, std::span(page).first(whole ? 0 : page.size()),
+                                 QueueSurvey::Shards::All);
+        for (const QueueRecord& each : page)
+            describe(survey, records, each, *reply->add_queues());
         *reply->mutable_missing() = survey.missing();
         return grpc::Status::OK;
     }
@@ -205,7 +218,7 @@ class QueueService final : public v1::Queues::Service {
             wanted_queue(target_, request, tenant ? &*tenant : nullptr, stored);
         if (!wanted.ok()) return status_of(wanted.error());
         if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
-            const auto tenants = TenantTable::read(*records);
+            const auto tenants = records->tenants();
             if (std::string text = reach_warning(*wanted, tenants.get()); !text.empty())
                 reply.add_warnings(std::move(text));
         }

@@ -58,7 +58,7 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantList(grpc::ServerContext*, const v1::TenantListRequest* request,
                             v1::TenantListReply* reply) override {
         const cluster::BrokerRecords records = target_.definitions.records();
-        const auto tenants = TenantTable::read(*records.users);
+        const auto tenants = records.users->tenants();
         if (tenants == nullptr) return grpc::Status::OK;
         const auto report = target_.data.tenant_report();
         const std::string wanted = lower_case(request->text());
@@ -66,9 +66,10 @@ class TenantService final : public v1::Tenants::Service {
             request->limit() == 0 ? kTenantsListed : std::min(request->limit(), kTenantsListedMax);
         reply->set_total(static_cast<uint32_t>(tenants->all().size()));
         reply->set_removed(static_cast<uint32_t>(tenants->tombstones().size()));
-        for (const Tenant& each : request->removed() ? tenants->tombstones() : tenants->all()) {
+        const auto& listed = request->removed() ? tenants->tombstones() : tenants->all();
+        for (const Tenant& each : listed.after(request->after())) {
             const std::string& name = each.record.name;
-            if (name <= request->after() || lower_case(name).find(wanted) == name.npos) continue;
+            if (!lower_case(name).contains(wanted)) continue;
             if (std::cmp_equal(reply->tenants_size(), limit)) {
                 reply->set_next(reply->tenants().rbegin()->name());
                 break;

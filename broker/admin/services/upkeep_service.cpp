@@ -149,9 +149,8 @@ class UpkeepService final : public v1::Upkeep::Service {
     grpc::Status TokenRevoke(grpc::ServerContext* context, const v1::TokenRequest* request,
                              v1::Token* reply) override {
         AdminChange& change = AdminCall::of(*context).change;
-        const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
-        const auto found = std::ranges::find(all, request->name(), &IssuedToken::name);
-        if (found == all.end()) return not_found("issued token", request->name());
+        const auto found = token_named(*target_.definitions.users(), request->name());
+        if (!found) return not_found("issued token", request->name());
         describe(*found, *reply);
         change = {found->role, "none"};
         return request->dry_run() ? grpc::Status::OK : keep({found->name, "", ""});
@@ -223,12 +222,12 @@ class UpkeepService final : public v1::Upkeep::Service {
             record.until = SystemClock().wall() + std::chrono::seconds(request.seconds());
         const auto token = make_token(record);
         if (!token.ok()) return status_of(token.error());
-        const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
-        if (std::ranges::count(all, record.name, &IssuedToken::name) > 0) {
+        const auto records = target_.definitions.users();
+        if (token_named(*records, record.name)) {
             return {grpc::StatusCode::ALREADY_EXISTS,
                     "token \"" + record.name + "\" already exists; revoke it first"};
         }
-        if (all.size() >= kTokensMax) {
+        if (token_count(*records) >= kTokensMax) {
             return {grpc::StatusCode::FAILED_PRECONDITION,
                     fmt::format("the limit of {} issued tokens is reached; revoke one first",
                                 kTokensMax)};

@@ -105,14 +105,15 @@ grpc::Status UserCalls::list(const v1::UserListRequest& request, v1::UserListRep
     const auto& users = records.users;
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->user_count()));
-    users->scan(request.after(), [&](const cluster::UserTable::Entry& entry) {
-        const auto& [name, text] = entry;
-        if (!cluster::is_user(name) || !is_selected(request, wanted, name, groups_of_entry(text)))
-            return true;
-        if (!page_has_room(request, reply)) return false;
-        describe_user(records, name, text, *reply.add_users());
-        return true;
-    });
+    users->scan_users(request.tenant(), request.after(),
+                      [&](const cluster::UserTable::Entry& entry) {
+                          const auto& [name, text] = entry;
+                          if (!is_selected(request, wanted, name, groups_of_entry(text)))
+                              return true;
+                          if (!page_has_room(request, reply)) return false;
+                          describe_user(records, name, text, *reply.add_users());
+                          return true;
+                      });
     return grpc::Status::OK;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/admin/tenants/tenant_admission.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include <grpcpp/support/status.h>
@@ -25,10 +26,15 @@ grpc::Status not_admitted(const std::string& why) {
 // Empty: no two of them, and none of them and a stored one, overlap.
 std::string overlap_text(const TenantTable& stored, std::span<const mqtt::TenantRecord> tenants) {
     std::vector<const mqtt::TenantRecord*> all;
-    for (const Tenant& each : stored.all())
-        all.push_back(&each.record);
-    for (const mqtt::TenantRecord& each : tenants)
+    for (const mqtt::TenantRecord& each : tenants) {
         all.push_back(&each);
+        const std::vector<const Tenant*> near = stored.overlapping(each.prefix);
+        const auto live =
+            std::ranges::find(near, false, [](auto* one) { return one->record.removed; });
+        if (live == near.end()) continue;
+        all = {&each, &(*live)->record};
+        break;
+    }
     std::ranges::sort(all, {}, &mqtt::TenantRecord::prefix);
     const auto pair = std::ranges::adjacent_find(all, [](const auto* one, const auto* next) {
         return next->prefix.starts_with(one->prefix);
@@ -38,19 +44,21 @@ std::string overlap_text(const TenantTable& stored, std::span<const mqtt::Tenant
                        pair[1]->name, pair[0]->prefix, pair[0]->name);
 }
 
-// Requires: the prefixes of `tenants` do not overlap.
+// They are sorted by name.
 std::vector<mqtt::TenantRecord> tombstones_in_way(const TenantTable& stored,
                                                   std::span<const mqtt::TenantRecord> tenants) {
-    const TenantTable fresh({tenants.begin(), tenants.end()});
-    std::set<const Tenant*> above;
-    for (const mqtt::TenantRecord& each : tenants)
-        above.insert(stored.owner_of(each.prefix));
-    std::vector<mqtt::TenantRecord> found;
-    for (const Tenant& each : stored.tombstones()) {
-        if (above.contains(&each) || fresh.find(each.record.name) != nullptr ||
-            fresh.owner_of(each.record.prefix) != nullptr)
-            found.push_back(each.record);
+    std::map<std::string_view, const Tenant*> in_way;
+    for (const mqtt::TenantRecord& each : tenants) {
+        std::vector<const Tenant*> near = stored.overlapping(each.prefix);
+        near.push_back(stored.named(each.name));
+        for (const Tenant* const one : near) {
+            if (one != nullptr && one->record.removed) in_way.emplace(one->name(), one);
+        }
     }
+    std::vector<mqtt::TenantRecord> found;
+    found.reserve(in_way.size());
+    for (const auto& [name, tombstone] : in_way)
+        found.push_back(tombstone->record);
     return found;
 }
 
@@ -71,7 +79,7 @@ grpc::Status check_names_unused(const AdminTarget& target,
 void warn_of_skipping_queues(const cluster::UserTable& records, const mqtt::TenantRecord& tenant,
                              const std::set<std::string>& later_queues,
                              std::vector<std::string>& warnings) {
-    const auto queues = cluster::QueueTable::read(records);
+    const auto queues = records.queues();
     for (const cluster::QueueRecord& each : queues->all()) {
         if (each.settings.cross_tenant != cluster::CrossTenant::NotAsked ||
             each.filter.find_first_of("+#") == 0 || later_queues.contains(each.name) ||
@@ -124,8 +132,8 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
                            bool reuse, const TenantCaller& caller, TenantAdmission& out,
                            const std::set<std::string>& later_queues) {
     if (tenants.empty()) return grpc::Status::OK;
-    const auto read = TenantTable::read(*target.definitions.users());
-    const TenantTable none({});
+    const auto read = target.definitions.users()->tenants();
+    const TenantTable none;
     const TenantTable& stored = read != nullptr ? *read : none;
     if (const std::string overlap = overlap_text(stored, tenants); !overlap.empty())
         return not_admitted(overlap);

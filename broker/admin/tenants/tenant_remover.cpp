@@ -22,15 +22,15 @@ constexpr std::size_t kRecordsPerChange = 2000;
 template <typename Visit>
 void visit_tenant_records(const cluster::UserTable& records,
                           const std::vector<mqtt::TenantRecord>& tenants, const Visit& visit) {
-    records.scan("", [&](const cluster::UserTable::Entry& entry) {
-        const auto queue = cluster::QueueRecord::parse(entry.first, entry.second);
-        if (!queue && !cluster::is_user(entry.first)) return true;
-        const std::string_view tenant = queue ? mqtt::tenant_of_share_name(queue->name)
-                                              : tenant_of_groups(groups_of_entry(entry.second));
-        if (std::ranges::binary_search(tenants, tenant, std::less<>(), &mqtt::TenantRecord::name))
-            visit(tenant, entry.first);
-        return true;
-    });
+    const auto queues = records.queues();
+    for (const mqtt::TenantRecord& tenant : tenants) {
+        for (const cluster::QueueRecord& queue : queues->of_tenant(tenant.name))
+            visit(tenant.name, queue.key());
+        records.scan_users(tenant.name, {}, [&](const cluster::UserTable::Entry& entry) {
+            visit(tenant.name, entry.first);
+            return true;
+        });
+    }
 }
 
 // A user may have moved to another tenant since it was found.
@@ -53,8 +53,7 @@ void TenantRemover::supervise(const TenantTable* tenants) {
     std::vector<mqtt::TenantRecord> leaving;
     std::vector<mqtt::TenantRecord> closing;
     Clock::time_point newest;
-    for (const Tenant& each : tenants != nullptr ? tenants->all() : std::span<const Tenant>()) {
-        if (each.record.active()) continue;
+    for (const Tenant& each : tenants != nullptr ? tenants->leaving() : TenantTable::Tenants()) {
         const auto known = earlier.find(each.record.name);
         const Clock::time_point since = known != earlier.end() ? known->second : now;
         seen_since_.emplace(each.record.name, since);

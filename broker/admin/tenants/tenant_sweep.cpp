@@ -88,15 +88,13 @@ class Sweeper {
 
 void count_tenant_users(const cluster::UserTable& records,
                         std::span<const mqtt::TenantRecord> tenants, TenantFindings& found) {
-    records.scan("", [&](const cluster::UserTable::Entry& entry) {
-        if (!cluster::is_user(entry.first)) return true;
-        const std::string_view tenant = tenant_of_groups(groups_of_entry(entry.second));
-        if (std::ranges::binary_search(tenants, tenant, std::less<>(), &mqtt::TenantRecord::name)) {
-            v1::TenantHoldings& holdings = found[std::string(tenant)];
+    for (const mqtt::TenantRecord& tenant : tenants) {
+        records.scan_users(tenant.name, {}, [&](const cluster::UserTable::Entry&) {
+            v1::TenantHoldings& holdings = found[tenant.name];
             holdings.set_users(holdings.users() + 1);
-        }
-        return true;
-    });
+            return true;
+        });
+    }
 }
 
 }  // namespace

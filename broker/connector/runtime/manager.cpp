@@ -76,6 +76,22 @@ QueueStatus history_status(const std::string& name, const cluster::SessionView& 
     return out;
 }
 
+bool any_decodes_sparkplug(const StoredConnectors& all) {
+    return std::ranges::any_of(all, [](const auto& each) {
+        const std::optional<Definition>& definition = each.second.definition;
+        return !definition || definition->driver->plan().decodes_sparkplug;
+    });
+}
+
+bool any_queues_qos0(const StoredConnectors& all) {
+    return std::ranges::any_of(all, [](const auto& each) {
+        const std::optional<Definition>& definition = each.second.definition;
+        // One that needs origins is in origin_filters(), so other topics need not pay for it.
+        return !definition ||
+               (definition->settings.persist_qos0 && !definition->driver->plan().needs_origin);
+    });
+}
+
 }  // namespace
 
 Manager::Manager(Parts parts)
@@ -90,22 +106,6 @@ Manager::Manager(Parts parts)
 
 Manager::~Manager() {
     stop();
-}
-
-bool Manager::decodes_sparkplug() const {
-    return std::ranges::any_of(*followed_, [](const auto& each) {
-        const std::optional<Definition>& definition = each.second.definition;
-        return !definition || definition->driver->plan().decodes_sparkplug;
-    });
-}
-
-bool Manager::queues_qos0() const {
-    return std::ranges::any_of(*followed_, [](const auto& each) {
-        const std::optional<Definition>& definition = each.second.definition;
-        // One that needs origins is in origin_filters(), so other topics need not pay for it.
-        return !definition ||
-               (definition->settings.persist_qos0 && !definition->driver->plan().needs_origin);
-    });
 }
 
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
@@ -126,6 +126,8 @@ bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
     }
     const auto topics = std::exchange(dead_letter_topics_, dead_letter_topics_of(*followed_));
     const bool new_histories = follow_histories();
+    decodes_sparkplug_ = any_decodes_sparkplug(*followed_);
+    queues_qos0_ = any_queues_qos0(*followed_);
     return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_ ||
            topics != dead_letter_topics_ || queued_qos0 != queues_qos0() || new_histories;
 }

@@ -72,9 +72,9 @@ class Manager {
     // Returns the connectors that follow() has taken last; null before that.
     [[nodiscard]] const StoredConnectors* followed() const { return followed_.get(); }
     // Whether some connector may. It changes only with origin_filters().
-    [[nodiscard]] bool decodes_sparkplug() const;
+    [[nodiscard]] bool decodes_sparkplug() const { return decodes_sparkplug_; }
     // Whether some connector may.
-    [[nodiscard]] bool queues_qos0() const;
+    [[nodiscard]] bool queues_qos0() const { return queues_qos0_; }
     // At the start and after a reload. They are stored in the background.
     [[nodiscard]] Status load_file(const DefinitionSource& source);
     // The file's definitions are stored, and what runs here has its subscriptions.
@@ -139,6 +139,8 @@ class Manager {
     std::shared_ptr<const StoredConnectors> followed_;  // of records_
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_;
     std::vector<std::string> dead_letter_topics_;
+    bool decodes_sparkplug_ = false;
+    bool queues_qos0_ = false;
     std::shared_ptr<const HistoryDirectory> histories_;
 
     mutable std::mutex mutex_;
