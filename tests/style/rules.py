@@ -16,6 +16,7 @@ from tree import CPP, code_only, functions, python_code, types
 
 # The only headers of cluster that broker may include.
 CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
+                  "cluster/runtime/node_request.h",
                   "cluster/sessions/client_facts.h", "cluster/runtime/damage_watch.h",
                   "cluster/steward/disk_judge.h",
                   "cluster/runtime/cluster_survey.h",
@@ -130,7 +131,8 @@ MAY_INCLUDE = {
                      "proto/sparkplug", "broker/tracing/topic_tail.h", "broker/admin_types",
                      "broker/tracing/trace_join.h", "broker/metrics/http_endpoint.h",
                      "broker/history", "broker/metrics/families.h", "broker/auth/work_pool.h",
-                     "broker/tenants", "broker/security/cluster_bans.h",
+                     "broker/tenants", "broker/inspect/requests.h",
+                     "broker/security/cluster_bans.h",
                      "broker/security/cluster_tokens.h", "broker/security/record_fingerprint.h"),
     "broker/security": BROKER_PARTS,
     "broker/metrics": BROKER_PARTS,
@@ -145,7 +147,7 @@ MAY_INCLUDE = {
     "broker/edge/publish": (*BROKER_PARTS, "broker/frontend"),
     "broker/edge/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp"),
     "broker/edge/udp": (*BROKER_PARTS, "broker/frontend"),
-    "broker/console": ("broker/admin", "broker/http", "broker/net"),
+    "broker/console": ("broker/admin", "broker/http", "broker/net", "proto/mqtt/utf8.h"),
     "broker/import": (*BROKER_PARTS, "broker/security"),
     "broker/inspect": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                        "broker/connector", "storage/disk_watch.h", "proto/pem",
