@@ -1,5 +1,7 @@
 #include "broker/frontend/client_index.h"
 
+#include <algorithm>
+
 namespace quorate::broker {
 
 void ClientIndex::add_unnamed(uint32_t slot) {
@@ -50,7 +52,10 @@ bool ClientIndex::list(const std::vector<uint64_t>& keys, std::size_t most,
     take(kUnnamed);
     for (const uint64_t key : keys)
         take(static_cast<uint32_t>(key % kChains));
-    return slots.size() < most;
+    if (slots.size() >= most) return false;
+    std::ranges::sort(slots);
+    slots.erase(std::ranges::unique(slots).begin(), slots.end());
+    return true;
 }
 
 void ClientWalk::add(const AffectedClients& affected, const ClientIndex& index, std::size_t slots) {

@@ -23,7 +23,8 @@ class ClientIndex {
     void set_names(uint32_t slot, std::string_view user, std::string_view client_id,
                    std::string_view tenant);
     void remove(uint32_t slot);
-    // Appends the slots under these keys and the unnamed ones. False: `slots` has reached `most`.
+    // Adds the slots under these keys and the unnamed ones, and leaves `slots` sorted and without
+    // duplicates. False: it has reached `most` instead.
     [[nodiscard]] bool list(const std::vector<uint64_t>& keys, std::size_t most,
                             std::vector<uint32_t>& slots) const;
 

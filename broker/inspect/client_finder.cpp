@@ -11,6 +11,7 @@
 #include "broker/admin/clients/ranked_page.h"
 #include "broker/inspect/client_scan.h"
 #include "broker/inspect/session_fields.h"
+#include "broker/inspect/session_slice.h"
 #include "broker/mqtt/subscriber_flow.h"
 #include "proto/base/environment.h"
 
@@ -148,13 +149,15 @@ void rank_sessions(const cluster::Cluster& cluster, const v1::ClientSearchQuesti
         looks.emplace(shard, cluster.look().shard(ShardId(shard))).first->second.ask_ahead();
     }
     const auto confirmed_by = std::chrono::steady_clock::now() + kSearchConfirmedWithin;
+    const std::string& tenant = question.request().tenant();
+    const std::string ids = tenant.empty() ? "" : mqtt::tenant_root(tenant) + "*";
     for (const auto& [shard, look] : looks) {
         if (!look.confirmed_by(confirmed_by)) continue;
         std::vector<cluster::SessionView> slice;
         SessionId after;
         // The worker only copies; matching and ranking happen here.
-        const auto copy = [&slice, &after](const cluster::ShardRunner& runner) {
-            slice = runner.state().sessions(after, kSessionsPerTurn);
+        const auto copy = [&slice, &after, &ids](const cluster::ShardRunner& runner) {
+            slice = session_slice(runner.state(), ids, after, kSessionsPerTurn);
             return Status();
         };
         for (bool first = true; first || slice.size() == kSessionsPerTurn; first = false) {
@@ -202,7 +205,13 @@ Result<v1::ClientSearchPart> ClientFinder::rank(const v1::ClientSearchQuestion& 
     auto ranker =
         std::make_unique<ClientRanker>(*selection, node_of(cluster_.incarnation()), clock_offset());
     if (question.connections()) {
-        const Result<bool> all = scan_clients(loops_, kConnectionScanWithin, ranker);
+        AffectedClients only;
+        if (const std::string& tenant = question.request().tenant(); tenant.empty()) {
+            only.add_everybody();
+        } else {
+            only.add(AffectedClients::By::Tenant, tenant);
+        }
+        const Result<bool> all = scan_clients(loops_, kConnectionScanWithin, only, ranker);
         if (!all.ok()) return all.error();
         if (!*all) ranker->part().set_incomplete(kSearchTimedOut);
     }
@@ -215,7 +224,10 @@ Result<v1::ClientSearchPart> ClientFinder::details(const v1::ClientSearchQuestio
     auto picker = std::make_unique<ConnectionPicker>();
     picker->wanted.insert(ids.begin(), ids.end());
     picker->listeners = listeners_;
-    const Result<bool> all = scan_clients(loops_, kClientSearchWithin, picker);
+    AffectedClients only;
+    for (const std::string& id : ids)
+        only.add(AffectedClients::By::ClientId, id);
+    const Result<bool> all = scan_clients(loops_, kClientSearchWithin, only, picker);
     if (!all.ok() || !*all) return loop_is_busy();
     for (const cluster::SessionLook& look : cluster_.look().sessions(ids, false))
         set_session_fields(look, *picker->part.add_sessions());

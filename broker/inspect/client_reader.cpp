@@ -1,6 +1,7 @@
 #include "broker/inspect/client_reader.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <quorate/v1/inspect.pb.h>
 
@@ -62,73 +63,83 @@ bool ClientReader::is_wanted(const Client& client, const v1::ClientFilter& only)
             only.protocol() == mqtt::to_string(client.channel().version()));
 }
 
-uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t from,
-                            v1::ClientPage& out) {
-    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
-    const auto full = [&] {
-        return question.limit() != 0 &&
-               static_cast<uint32_t>(out.clients_size()) >= question.limit();
+uint32_t ClientReader::walk(std::optional<std::string_view> client_id, uint32_t from,
+                            const std::function<bool(Client&)>& visit) {
+    const auto fitting = [&](uint32_t slot) {
+        Client* client = connected(slot);
+        return client != nullptr && (!client_id || client->client_id() == *client_id) ? client
+                                                                                      : nullptr;
     };
-    for (; from < end && !full(); ++from) {
-        const Client* client = connected(from);
-        if (client == nullptr) continue;
-        const bool alone = !question.client_id().empty();
-        if (alone ? client->channel().client_id() != question.client_id()
-                  : !is_wanted(*client, question.only())) {
-            continue;
+    std::vector<uint32_t> slots;
+    bool more = true;
+    if (client_id && front_end_.context().index.list(
+                         {AffectedClients::key_of(AffectedClients::By::ClientId, *client_id)},
+                         kIndexedSlotsMax, slots)) {
+        for (const uint32_t slot : slots) {
+            Client* client = slot >= from ? fitting(slot) : nullptr;
+            if (client == nullptr) continue;
+            if (!more) return slot;
+            more = visit(*client);
         }
-        v1::Client& added = *out.add_clients();
-        fill(*client, added);
-        if (!alone) continue;
-        for (const std::string& group : client->principal().groups) {
-            if (group != kUnknownGroups) added.add_groups(readable(group));
-        }
-        add_subscriptions(*client, added);
-        add_history_subscriptions(front_end_, *client, added);
+        return 0;
+    }
+    for (const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn); more && from < end;
+         ++from) {
+        if (Client* client = fitting(from)) more = visit(*client);
     }
     return from < front_end_.slots() ? from : 0;
 }
 
+uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t from,
+                            v1::ClientPage& out) {
+    const bool alone = !question.client_id().empty();
+    const auto add = [&](const Client& client) {
+        if (!alone && !is_wanted(client, question.only())) return true;
+        v1::Client& added = *out.add_clients();
+        fill(client, added);
+        if (alone) {
+            for (const std::string& group : client.principal().groups) {
+                if (group != kUnknownGroups) added.add_groups(readable(group));
+            }
+            add_subscriptions(client, added);
+            add_history_subscriptions(front_end_, client, added);
+        }
+        return question.limit() == 0 || std::cmp_less(out.clients_size(), question.limit());
+    };
+    if (alone) return walk(question.client_id(), from, add);
+    return walk(only_fit(question.only().client_id()), from, add);
+}
+
 uint32_t ClientReader::disconnect(std::string_view client_id, uint32_t from, v1::ClientPage& out) {
-    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
-    for (; from < end; ++from) {
-        Client* client = connected(from);
-        if (client == nullptr || client->channel().client_id() != client_id) continue;
+    return walk(client_id, from, [&](Client& client) {
         out.add_clients()->set_client_id(std::string(client_id));
-        client->channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
-                                     "disconnected by an administrator");
-        front_end_.after_event(*client);
-    }
-    return from < front_end_.slots() ? from : 0;
+        client.channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
+                                    "disconnected by an administrator");
+        front_end_.after_event(client);
+        return true;
+    });
 }
 
 uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
                                   const std::function<bool(uint32_t, v1::Client&)>& visit) {
-    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
-    for (bool more = true; more && from < end; ++from) {
-        const Client* client = connected(from);
-        if (client == nullptr || client->session.durable || !is_wanted(*client, only)) continue;
+    return walk(only_fit(only.client_id()), from, [&](const Client& client) {
+        if (client.session.durable || !is_wanted(client, only)) return true;
         v1::Client found;
-        found.set_client_id(std::string(client->channel().client_id()));
-        add_subscriptions(*client, found);
-        add_history_subscriptions(front_end_, *client, found);
-        more = visit(from, found);
-    }
-    return from < front_end_.slots() ? from : 0;
+        found.set_client_id(std::string(client.channel().client_id()));
+        add_subscriptions(client, found);
+        add_history_subscriptions(front_end_, client, found);
+        return visit(client.slot(), found);
+    });
 }
 
 uint32_t ClientReader::principals(
     uint32_t from, const std::function<bool(const Client&, const v1::Client&)>& visit) {
-    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
-    for (bool more = true; more && from < end; ++from) {
-        const Client* client = connected(from);
-        if (client == nullptr) continue;
+    return walk(std::nullopt, from, [&](const Client& client) {
         v1::Client found;
-        found.set_durable(client->session.durable);
-        if (!client->session.durable) add_subscriptions(*client, found);
-        more = visit(*client, found);
-    }
-    return from < front_end_.slots() ? from : 0;
+        found.set_durable(client.session.durable);
+        if (!client.session.durable) add_subscriptions(client, found);
+        return visit(client, found);
+    });
 }
 
 void ClientReader::fill(const Client& client, v1::Client& out) const {

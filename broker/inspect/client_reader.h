@@ -1,11 +1,12 @@
 // What a loop knows of its clients, for administrators.
 //
 // Thread: the loop's. Owner: a task of the inspector, for one turn. Bounded: kSlotsATurn clients
-// are looked at in a call, some microseconds each.
+// are looked at in a call, some microseconds each. A whole client ID is looked up in the index.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +31,10 @@ class ClientReader {
     ClientReader(FrontEnd& front_end, const std::vector<std::string>& listeners)
         : front_end_(front_end), listeners_(listeners) {}
 
+    // Visits the connected clients, or those with `client_id`, from slot `from` on until `visit`
+    // answers false. Answers the slot to go on with, 0 after the last.
+    [[nodiscard]] uint32_t walk(std::optional<std::string_view> client_id, uint32_t from,
+                                const std::function<bool(Client&)>& visit);
     // Adds those that fit from slot `from` on; answers the slot to go on with, 0 after the last.
     [[nodiscard]] uint32_t read(const v1::ClientPageQuestion& question, uint32_t from,
                                 v1::ClientPage& out);
@@ -52,6 +57,9 @@ class ClientReader {
     void fill(const Client& client, v1::Client& out) const;
 
   private:
+    // The index also lists all who are logging in. With more of them, a scan in slices is fairer.
+    static constexpr std::size_t kIndexedSlotsMax = 4096;
+
     [[nodiscard]] bool is_wanted(const Client& client, const v1::ClientFilter& only) const;
     void add_subscriptions(const Client& client, v1::Client& out) const;
 

@@ -198,7 +198,9 @@ Result<v1::DeliveryPart> requests::ExplainDelivery::answer(InspectedNode& node,
     auto reader = std::make_unique<DeliveryConnectionReader>();
     reader->request = request;
     reader->listeners = node.listeners;
-    const Result<bool> all = scan_clients(node.loops, Inspector::kWithin, reader);
+    AffectedClients only;
+    only.add(AffectedClients::By::ClientId, request.client_id());
+    const Result<bool> all = scan_clients(node.loops, Inspector::kWithin, only, reader);
     if (!all.ok() || !*all || node.loops.empty()) return loop_is_busy();
     read_delivery_session(node, request, reader->part);
     FrontEnd& loop = *node.loops.front();

@@ -17,6 +17,7 @@
 #include "broker/inspect/inspected.h"
 #include "broker/inspect/message_fields.h"
 #include "broker/inspect/queue_reader.h"
+#include "broker/inspect/session_slice.h"
 #include "broker/inspect/tenant_holdings.h"
 #include "broker/tracing/patterns.h"
 #include "cluster/runtime/node_look.h"
@@ -109,10 +110,11 @@ void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out
 
 // The next `max` sessions above `after`; with a topic, only those that the index names for it.
 // Answers the last one that it has looked at, or 0 if no more follow.
-SessionId next_sessions(const cluster::ShardState& state, const std::string& topic, SessionId after,
-                        uint32_t max, std::vector<SessionView>& out) {
+SessionId next_sessions(const cluster::ShardState& state, std::string_view ids,
+                        const std::string& topic, SessionId after, uint32_t max,
+                        std::vector<SessionView>& out) {
     if (topic.empty()) {
-        out = state.sessions(after, max);
+        out = session_slice(state, ids, after, max);
         return out.size() == max ? out.back().id : SessionId();
     }
     out.clear();
@@ -134,7 +136,7 @@ std::string visit_sessions(const ShardRunner& shard, const v1::ListRequest& requ
     SessionId after(std::max<uint64_t>(from.number, 1) - 1);
     std::vector<SessionView> sessions;
     for (uint32_t seen = 0; seen < kPageEntries; seen += slice) {
-        after = next_sessions(shard.state(), topic, after, slice, sessions);
+        after = next_sessions(shard.state(), request.client_id(), topic, after, slice, sessions);
         for (const SessionView& each : sessions) {
             const bool wanted =
                 fits(request.client_id(), each.client_id) && fits(request.user(), each.identity) &&

@@ -3,6 +3,7 @@
 // Pure. Thread: any.
 #pragma once
 
+#include <optional>
 #include <string_view>
 
 #include "proto/base/text.h"
@@ -13,6 +14,12 @@ namespace quorate::broker {
 // of both lengths.
 [[nodiscard]] inline bool fits(std::string_view pattern, std::string_view text) {
     return pattern.empty() || matches_pattern(pattern, text);
+}
+
+// The one text that fits, if the pattern has no `*`. An index can find it.
+[[nodiscard]] inline std::optional<std::string_view> only_fit(std::string_view pattern) {
+    if (pattern.empty() || pattern.contains('*')) return std::nullopt;
+    return pattern;
 }
 
 }  // namespace quorate::broker

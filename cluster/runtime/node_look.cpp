@@ -237,7 +237,7 @@ void NodeLook::read_topic(const ShardRunner& shard, const std::string& name, Top
                                        session->connection.value_or(ConnectionRef()).incarnation});
         }
     }
-    for (const std::string& group : state.groups()) {
+    for (const std::string& group : state.groups_near(name)) {
         const QueueSettings* const declared = state.group_queue(group).declared;
         if (declared != nullptr && declared->dead_letters) continue;  // No route leads there.
         if (!mqtt::filter_matches(filter_of_group(group), name)) continue;

@@ -7,6 +7,7 @@
 #include "cluster/topics/state_key.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/topic.h"
 #include "storage/keys.h"
 #include "storage/state_store.h"
 
@@ -115,12 +116,41 @@ SharedGroup* SharedGroups::find(uint64_t id) {
     return found == by_id_.end() ? nullptr : found->second;
 }
 
+void SharedGroups::index(std::string_view name) {
+    const std::string& key = groups_.find(name)->first;
+    by_filter_.emplace(filter_of_group(key), key);
+}
+
+std::vector<std::string> SharedGroups::near(std::string_view topic) const {
+    std::vector<std::string> out;
+    const auto add = [&](std::string_view filter, bool as_prefix) {
+        for (auto at = by_filter_.lower_bound({filter, {}});
+             at != by_filter_.end() &&
+             (as_prefix ? at->first.starts_with(filter) : at->first == filter);
+             ++at)
+            out.emplace_back(at->second);
+    };
+    std::string above;  // the topic's levels so far
+    for (mqtt::Levels level(topic); !level.done(); level.next()) {
+        add(above += '+', true);
+        above.back() = '#';
+        add(above, false);
+        above.pop_back();
+        above.append(*level).push_back('/');
+    }
+    add(topic, false);
+    add(above + '#', false);
+    std::ranges::sort(out);
+    return out;
+}
+
 SharedGroup& SharedGroups::get(std::string_view name) {
     if (SharedGroup* group = find(name)) return *group;
     SharedGroup& group = groups_[std::string(name)];
     group.id = next_id_++;
     group.name = name;
     by_id_.emplace(group.id, &group);
+    index(name);
     mark(group);
     return group;
 }
@@ -220,6 +250,7 @@ void SharedGroups::erase(SharedGroup& group, storage::StateBatch& batch) {
     batch.remove(group_key(group.name));
     if (group.has_counter) batch.remove(message_key(group.id, {}).view());
     by_id_.erase(group.id);
+    by_filter_.erase({filter_of_group(group.name), group.name});
     groups_.erase(group.name);
 }
 
@@ -286,6 +317,7 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
     SharedGroup& kept = groups_[group.name];
     kept = std::move(group);
     by_id_.emplace(kept.id, &kept);
+    index(kept.name);
     return {};
 }
 

@@ -14,8 +14,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/sessions/ending.h"
@@ -108,6 +110,9 @@ class SharedGroups {
     [[nodiscard]] const std::map<std::string, SharedGroup, std::less<>>& all() const {
         return groups_;
     }
+    // The sorted names of the groups whose filters can match the topic, by their levels before the
+    // first wildcard.
+    [[nodiscard]] std::vector<std::string> near(std::string_view topic) const;
     // In the queues of all groups.
     [[nodiscard]] uint64_t messages() const { return messages_; }
     // In those of spread groups.
@@ -125,11 +130,14 @@ class SharedGroups {
 
   private:
     friend class ShardInvariants;
+    void index(std::string_view name);
     void count(SharedGroup& group, const GroupMessage& message, bool added);
 
     ShardUsage& usage_;
     std::map<std::string, SharedGroup, std::less<>> groups_;
     std::map<uint64_t, SharedGroup*> by_id_;
+    // The filter and the name of each group, which point into the keys of groups_.
+    std::set<std::pair<std::string_view, std::string_view>> by_filter_;
     std::vector<std::string> dirty_;
     bool counters_ = false;
     uint64_t next_id_ = 1;

@@ -709,6 +709,10 @@ std::vector<std::string> ShardState::groups(std::string_view after, std::size_t 
     return out;
 }
 
+std::vector<std::string> ShardState::groups_near(std::string_view topic) const {
+    return impl_->groups_.near(topic);
+}
+
 Status ShardState::read_group(
     std::string_view name, MessageNumber from, uint32_t max_count, ClusterTime leader_now,
     const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit) const {

@@ -647,6 +647,8 @@ class ShardState {
     // Parts too, by name; at most `max` above `after`.
     [[nodiscard]] std::vector<std::string> groups(std::string_view after = {},
                                                   std::size_t max = SIZE_MAX) const;
+    // Those whose filters may match the topic, in order. The caller checks each.
+    [[nodiscard]] std::vector<std::string> groups_near(std::string_view topic) const;
     // At a group's home: whether that shard's part belongs to this group, and to no earlier one.
     [[nodiscard]] bool has_part(std::string_view group, ShardId shard) const;
     // From the oldest body that is on its way to a member, up to the next new one.

@@ -1,6 +1,7 @@
 target_sources(frontend_test_2 PRIVATE
     access_desk_test.cpp affected_clients_test.cpp
     among_others_test.cpp auth_failures_test.cpp authenticate_test.cpp
+    client_reader_test.cpp
     client_rates_test.cpp client_transport_test.cpp close_log_test.cpp fake_port.cpp
     front_end_rig.cpp mqttsn_handler_test.cpp gathered_acks_test.cpp history_replayer_test.cpp
     history_filter_test.cpp local_subscriptions_test.cpp log_topics_test.cpp long_turn_test.cpp

@@ -1,4 +1,5 @@
 target_sources(state_test_2 PRIVATE
+    admin_reads_test.cpp
     accounting_test.cpp command_test.cpp end_session_test.cpp events_test.cpp gateway_test.cpp
     limits_test.cpp model_test.cpp origins_test.cpp partition_test.cpp parts_test.cpp
     queue_ages_test.cpp replay_test.cpp retain_test.cpp script_test.cpp session_claims_test.cpp
