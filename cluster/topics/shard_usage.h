@@ -6,6 +6,7 @@
 // Pure. Thread: the shard's worker. Owner: ShardState. Errors: none. Spec: G17.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "cluster/topics/usage_tracker.h"
+#include "proto/base/hash.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/mount.h"
 
@@ -68,8 +70,9 @@ class ShardUsage {
         // style-exempt(shared_ptr): see UsageTracker::sink_of
         std::shared_ptr<UsageSink> sink;
     };
-    struct NameHash : std::hash<std::string_view> {
+    struct NameHash {
         using is_transparent = void;
+        std::size_t operator()(std::string_view name) const { return hash64(name); }
     };
     // Its order reaches no output: the tracker only adds up.
     using Tenants = std::unordered_map<std::string, Counts, NameHash, std::equal_to<>>;
