@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures what a tenant's message costs, and runs a fleet of many tenants.
+"""Measures what a tenant's message costs, what tenants cost beside others' data, and runs a fleet.
 
     bench/tenants.py --baseline BINARY
     bench/tenants.py --only fleet --nodes 3
@@ -18,6 +18,8 @@ import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 from async_client import Client, Message
@@ -167,8 +169,54 @@ def fleet(chosen: argparse.Namespace) -> list[Verdict]:
             Verdict("series of tenants", series, "<=", 1500)]
 
 
+async def store_devices(node: Quorate, numbers: range) -> None:
+    """Each leaves a session with a subscription, and a retained message."""
+    async def visit(index: int) -> None:
+        client, name = Client(), f"device-{numbers[index]}"
+        await client.connect(node.mqtt[0], name, SESSION_SECONDS, login=("plain", PASSWORD))
+        await client.subscribe(f"site/{name}/in", 1)
+        await client.publish(Message(f"site/{name}/state", b"on"), 1, retain=True)
+        await client.disconnect()
+    await in_lanes(len(numbers), visit)
+
+
+def milliseconds_of(node: Quorate, action: Callable[[], object]) -> float:
+    """The node's CPU time. The scheduler's figure is finer than that of /proc/PID/stat."""
+    def used() -> int:
+        return sum(int((task / "schedstat").read_text(encoding="utf-8").split()[0])
+                   for task in Path(f"/proc/{node.pids()[0]}/task").iterdir())
+    before = used()
+    action()
+    return (used() - before) / 1e6
+
+
+def beside(chosen: argparse.Namespace) -> list[Verdict]:
+    sizes = [max(1, int(each * chosen.scale)) for each in (10_000, 100_000)]
+    seconds = min(10, 100 * chosen.scale)
+    costs: dict[str, list[float]] = {}
+    for size in sizes:
+        with running(Quorate(chosen.quorate, 1, {**USERS, **dict(chosen.set)})) as node:
+            node.ctl("user", "put", given=f"plain:{HASH}\n")
+            asyncio.run(store_devices(node, range(size)))
+            idle = [partial(time.sleep, seconds)] * 3
+            actions: dict[str, Sequence[Callable[[], object]]] = {"idle without tenants": idle}
+            for verb, count in (("create", 10), ("show", 5), ("remove --yes", 5)):
+                actions[f"tenant {verb}"] = [partial(node.ctl, "tenant", *verb.split(), f"t{at}")
+                                             for at in range(count)]
+            actions["idle with tenants"] = idle
+            for name, runs in actions.items():
+                costs.setdefault(name, []).append(
+                    statistics.median(milliseconds_of(node, each) for each in runs))
+    print_table(["CPU ms", *(f"beside {number(size)} devices" for size in sizes)],
+                [[name, *map(number, each)] for name, each in costs.items()])
+    return [Verdict("idle, ratio with tenants to without",
+                    costs["idle with tenants"][1] / costs["idle without tenants"][1], "<=", 1.2),
+            *(Verdict(f"{name}, ratio beside ten times as much", large / small, "<=", 2)
+              for name, (small, large) in costs.items() if name.startswith("tenant"))]
+
+
 def main() -> int:
-    parts = {"cost": cost, "fleet": fleet}
+    parts = {"cost": cost, "beside": beside, "fleet": fleet}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
@@ -177,7 +225,7 @@ def main() -> int:
     add("--only", choices=list(parts))
     add("--runs", type=positive, default=3, help="of the part `cost`")
     add("--nodes", type=positive, default=3, help="of the part `fleet`")
-    add("--scale", type=float, default=1, help="multiplies the numbers of tenants and messages")
+    add("--scale", type=float, default=1, help="multiplies the tenants, devices and messages")
     add("--set", type=key_value, action="append", default=[], metavar="KEY=VALUE")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # so that the brokers are stopped
