@@ -78,14 +78,14 @@ QueueStatus history_status(const std::string& name, const cluster::SessionView& 
 
 bool any_decodes_sparkplug(const StoredConnectors& all) {
     return std::ranges::any_of(all, [](const auto& each) {
-        const std::optional<Definition>& definition = each.second.definition;
+        const auto& definition = each.second.definition;
         return !definition || definition->driver->plan().decodes_sparkplug;
     });
 }
 
 bool any_queues_qos0(const StoredConnectors& all) {
     return std::ranges::any_of(all, [](const auto& each) {
-        const std::optional<Definition>& definition = each.second.definition;
+        const auto& definition = each.second.definition;
         // One that needs origins is in origin_filters(), so other topics need not pay for it.
         return !definition ||
                (definition->settings.persist_qos0 && !definition->driver->plan().needs_origin);

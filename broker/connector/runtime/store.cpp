@@ -251,7 +251,7 @@ StoredConnector Store::parse(std::string_view name, const std::string& bytes) co
         same->second.record.text == stored.record.text) {
         stored.definition = same->second.definition;
     } else if (Result<Definition> read = definition_of(stored.record); read.ok()) {
-        stored.definition = std::move(read).value();
+        stored.definition = std::make_shared<const Definition>(std::move(read).value());
     } else {
         stored.error = read.error().message;
     }

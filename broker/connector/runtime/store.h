@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -23,8 +24,9 @@ namespace quorate::broker::connector {
 
 struct StoredConnector {
     Record record;  // without its hold, whose end restarts nothing
-    // Absent if this node cannot read it, as when its build lacks the library.
-    std::optional<Definition> definition;
+    // Null if this node cannot read it, as when its build lacks the library. All readings of one
+    // text share it, so a change of another connector does not copy it.
+    std::shared_ptr<const Definition> definition;
     std::string error;  // why not
 };
 using StoredConnectors = std::map<std::string, StoredConnector, std::less<>>;
