@@ -366,6 +366,17 @@ class QueueCases:
         self.assertEqual(rest("GET", path).body["queue"]["settings"]["max_deliveries"], 2)
         self.assertIn(self.name, [each["name"]
                                   for each in rest("GET", "declared-queues").body["items"]])
+        other = {"name": f"{self.name}-b", "filter": "unused"}
+        self.assertEqual(rest("POST", "declared-queues", other).status, 201)
+        pages = [rest("GET", "declared-queues?limit=1").body]
+        while pages[-1]["next"]:
+            pages.append(rest("GET", f"declared-queues?limit=1&after={pages[-1]['next']}").body)
+        self.assertEqual([each["group"] for page in pages for each in page["items"]],
+                         [each["group"] for each in rest("GET", "declared-queues").body["items"]])
+        self.assertEqual({each["name"]: each["queued"] for page in pages for each in page["items"]
+                          if each["name"] in (self.name, other["name"])},
+                         {self.name: "1", other["name"]: "0"})
+        self.assertEqual(rest("DELETE", f"declared-queues/{other['name']}").status, 200)
         self.assertEqual([rest(*each).status for each in (
             ("POST", path + "/redrive", {}), ("DELETE", path + "/dead-letters"), ("DELETE", path),
             ("DELETE", path + "?delete_data"), ("GET", path))], [200, 200, 409, 200, 404])
