@@ -132,16 +132,6 @@ uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
     });
 }
 
-uint32_t ClientReader::principals(
-    uint32_t from, const std::function<bool(const Client&, const v1::Client&)>& visit) {
-    return walk(std::nullopt, from, [&](const Client& client) {
-        v1::Client found;
-        found.set_durable(client.session.durable);
-        if (!client.session.durable) add_subscriptions(client, found);
-        return visit(client, found);
-    });
-}
-
 void ClientReader::fill(const Client& client, v1::Client& out) const {
     const Principal who = client.principal();
     const Channel& channel = client.channel();

@@ -45,23 +45,20 @@ class ClientReader {
     // answers false; answers as read().
     [[nodiscard]] uint32_t subscribed(const v1::ClientFilter& only, uint32_t from,
                                       const std::function<bool(uint32_t, v1::Client&)>& visit);
-    // Each connected client, with its subscriptions unless it is durable, until `visit` answers
-    // false; answers as read().
-    [[nodiscard]] uint32_t principals(
-        uint32_t from, const std::function<bool(const Client&, const v1::Client&)>& visit);
     // Clients of this loop that get the topic's messages and are not durable.
     void subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out);
     // Null: nobody, or somebody who has no session yet or any more.
     [[nodiscard]] Client* connected(uint32_t slot);
     // Without its subscriptions.
     void fill(const Client& client, v1::Client& out) const;
+    // Those that the loop holds; the shard has those of a durable session.
+    void add_subscriptions(const Client& client, v1::Client& out) const;
 
   private:
     // The index also lists all who are logging in. With more of them, a scan in slices is fairer.
     static constexpr std::size_t kIndexedSlotsMax = 4096;
 
     [[nodiscard]] bool is_wanted(const Client& client, const v1::ClientFilter& only) const;
-    void add_subscriptions(const Client& client, v1::Client& out) const;
 
     FrontEnd& front_end_;
     const std::vector<std::string>& listeners_;

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/access/access_rules.h"
+#include "broker/access/tried_rules.h"
 #include "broker/admin/readable.h"
 #include "broker/admin_types/acl_target.h"
 #include "broker/admin_types/security.h"
@@ -55,10 +55,8 @@ struct OwnFacts {
     std::function<ConfigSnapshot()> config;
     std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
     std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
-    // The access rules as they would be after these changes, or null if none would apply. `open` is
-    // as in AclRemoveRequest. Waits like `reload`. style-exempt(shared_ptr): the loops read them.
-    std::function<Result<std::shared_ptr<const AccessRules>>(const RulesChanges&, bool open)>
-        rules_with;
+    // `open` is as in AclRemoveRequest. Waits like `reload`.
+    std::function<Result<TriedRules>(const RulesChanges&, bool open)> rules_with;
     std::function<RuleFindings()> rule_findings = [] { return RuleFindings(); };
     std::function<Status()> snapshot;
     const Logger* logger = nullptr;

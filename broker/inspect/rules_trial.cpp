@@ -1,9 +1,5 @@
-// Counts and lists the subscriptions of this node's clients that an ACL change would end, and for a
-// dry run the clients whose rights would change.
-//
-// Thread: the inspector's. Errors: those of OwnFacts::rules_with. Bounded: a loop judges about 128
-// subscriptions a turn; after a second, or 5,000 durable clients, the answer says that it is
-// partial.
+#include "broker/inspect/rules_trial.h"
+
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -31,7 +27,7 @@ constexpr int kTrialSubscriptionsATurn = 128;
 constexpr int kTrialDurableMax = 5000;
 
 // The tenants as the change would leave them, if it gives one another mark or removes it.
-// style-exempt(shared_ptr): see OwnFacts.
+// style-exempt(shared_ptr): see TriedRules.
 std::shared_ptr<const TenantTable> tenants_after(const TenantTable* now,
                                                  const v1::AclContext& context) {
     if (now == nullptr || (context.tenants().empty() && context.removed_tenants().empty()))
@@ -50,7 +46,7 @@ std::shared_ptr<const TenantTable> tenants_after(const TenantTable* now,
     }
     for (const std::string& name : context.removed_tenants())
         change(name, [](auto& record) { record.removed = true; });
-    // style-exempt(shared_ptr): see OwnFacts.
+    // style-exempt(shared_ptr): see TriedRules.
     return std::make_shared<const TenantTable>(std::move(after));
 }
 
@@ -114,12 +110,22 @@ bool allows_subscription(const ClientUnderRules& side, const mqtt::ParsedFilter&
         .allowed;
 }
 
+// Adds the clients that the rest of an apply concerns.
+AffectedClients affected_in(const v1::AclContext& context, AffectedClients out) {
+    if (!context.tenants().empty() || !context.removed_tenants().empty()) out.add_everybody();
+    for (const auto& each : context.groups())
+        out.add(AffectedClients::By::User, each.first);
+    for (const std::string& user : context.removed_users())
+        out.add(AffectedClients::By::User, user);
+    return out;
+}
+
 // Moves from loop to loop, so that a caller who gives up waiting leaves nothing behind.
 class RulesTrial {
   public:
-    // style-exempt(shared_ptr): see OwnFacts.
-    RulesTrial(std::shared_ptr<const AccessRules> rules, const v1::RulesTrialQuestion& question)
-        : rules_(std::move(rules)),
+    RulesTrial(const TriedRules& tried, const v1::RulesTrialQuestion& question)
+        : rules_(tried.rules),
+          affected_(affected_in(question.context(), tried.affected)),
           context_(question.context()),
           removed_users_(context_.removed_users().begin(), context_.removed_users().end()),
           removed_tenants_(context_.removed_tenants().begin(), context_.removed_tenants().end()),
@@ -134,13 +140,20 @@ class RulesTrial {
         const std::vector<std::string> no_listeners;
         if (std::exchange(first_turn_, false))
             tenants_ = tenants_after(loop.context().options.tenants.get(), context_);
+        if (walk_.done()) walk_.add(affected_, loop.context().index, loop.slots());
+        ClientReader reader(loop, no_listeners);
         int looked = 0;
-        slot_ = ClientReader(loop, no_listeners)
-                    .principals(slot_, [&](const Client& who, const v1::Client& client) {
-                        looked += visit(loop.access(), who, client);
-                        return looked < kTrialSubscriptionsATurn;
-                    });
-        return slot_ != 0;
+        for (uint32_t seen = 0;
+             seen < ClientReader::kSlotsATurn && looked < kTrialSubscriptionsATurn && !walk_.done();
+             ++seen) {
+            const Client* const who = reader.connected(walk_.next());
+            if (who == nullptr) continue;
+            v1::Client client;
+            client.set_durable(who->session.durable);
+            if (!who->session.durable) reader.add_subscriptions(*who, client);
+            looked += visit(loop.access(), *who, client);
+        }
+        return !walk_.done();
     }
     [[nodiscard]] v1::RulesTrialPart& part() { return part_; }
 
@@ -214,45 +227,34 @@ class RulesTrial {
         return client.subscribed_size();
     }
 
-    // style-exempt(shared_ptr): see OwnFacts.
+    // style-exempt(shared_ptr): see TriedRules.
     std::shared_ptr<const AccessRules> rules_;
+    const AffectedClients affected_;
     const v1::AclContext context_;
     const std::set<std::string_view> removed_users_;  // These two point into context_.
     const std::set<std::string_view> removed_tenants_;
     const bool compares_rights_;
     bool first_turn_ = true;
-    // Null: they stay as they are. style-exempt(shared_ptr): see OwnFacts.
+    // Null: they stay as they are. style-exempt(shared_ptr): see TriedRules.
     std::shared_ptr<const TenantTable> tenants_;
     std::map<std::string, v1::Client, std::less<>> sessions_;
     v1::RulesTrialPart part_;
-    uint32_t slot_ = 0;
+    ClientWalk walk_;  // of the present loop
 };
 
 }  // namespace
 
-Result<v1::RulesTrialPart> requests::TryRules::answer(InspectedNode& node,
-                                                      const Question& question) {
-    RulesChanges changes(question.more().begin(), question.more().end());
-    if (!question.name().empty()) changes[question.name()] = question.text();
-    const auto rules = node.own.rules_with(changes, question.open());
-    if (!rules.ok()) return rules.error();
-    if (question.selected_tenants()) {
-        v1::RulesTrialPart part;
-        for (const AccessRules* own : rules_of_listeners(rules->get()))
-            part.mutable_selected_tenants()->Add(own->selected().begin(), own->selected().end());
-        return part;
-    }
-    auto trial = std::make_unique<RulesTrial>(*rules, question);
-    trial->part().mutable_counts()->set_opens_all_topics(!changes.empty() &&
-                                                         leaves_open(rules->get()));
-    warn_of_unruled(rules->get(), question.context(), *trial->part().mutable_counts());
+Result<v1::RulesTrialPart> try_on_loops(const std::vector<FrontEnd*>& loops,
+                                        const TriedRules& tried,
+                                        const v1::RulesTrialQuestion& question) {
+    auto trial = std::make_unique<RulesTrial>(tried, question);
     const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
-    for (std::size_t at = 0; at < node.loops.size();) {
+    for (std::size_t at = 0; at < loops.size();) {
         if (std::chrono::steady_clock::now() >= deadline) {
             trial->part().mutable_counts()->set_counted_all(false);
             break;
         }
-        FrontEnd& loop = *node.loops[at];
+        FrontEnd& loop = *loops[at];
         auto back = on_loop(loop, kTrialWithin, [&loop, moved = std::move(trial)]() mutable {
             const bool more = moved->turn(loop);
             return std::pair(std::move(moved), more);
@@ -262,6 +264,26 @@ Result<v1::RulesTrialPart> requests::TryRules::answer(InspectedNode& node,
         if (!back->second) ++at;
     }
     return std::move(trial->part());
+}
+
+Result<v1::RulesTrialPart> requests::TryRules::answer(InspectedNode& node,
+                                                      const Question& question) {
+    RulesChanges changes(question.more().begin(), question.more().end());
+    if (!question.name().empty()) changes[question.name()] = question.text();
+    const auto tried = node.own.rules_with(changes, question.open());
+    if (!tried.ok()) return tried.error();
+    const AccessRules* const rules = tried->rules.get();
+    if (question.selected_tenants()) {
+        v1::RulesTrialPart part;
+        for (const AccessRules* own : rules_of_listeners(rules))
+            part.mutable_selected_tenants()->Add(own->selected().begin(), own->selected().end());
+        return part;
+    }
+    auto part = try_on_loops(node.loops, *tried, question);
+    if (!part.ok()) return part;
+    part->mutable_counts()->set_opens_all_topics(!changes.empty() && leaves_open(rules));
+    warn_of_unruled(rules, question.context(), *part->mutable_counts());
+    return part;
 }
 
 }  // namespace quorate::broker

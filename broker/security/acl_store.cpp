@@ -268,13 +268,16 @@ bool AclStore::renew_rules() {
     return true;
 }
 
-Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const RulesChanges& changes,
-                                                                bool open) const {
-    if (changes.empty()) return rules_;
+Result<TriedRules> AclStore::rules_with(const RulesChanges& changes, bool open) const {
+    if (changes.empty()) return TriedRules{rules_};
     const bool closes = !cluster_rules_->empty() && cluster_.has(cluster::Feature::ClosedRights);
-    ParsedLists known = lists_;
-    return join_access_rules(file_.rules, lists_after(*cluster_rules_, changes), listener_urls_,
-                             !open && (closed_ || closes), &known);
+    ParsedLists lists = lists_;
+    auto rules = join_access_rules(file_.rules, lists_after(*cluster_rules_, changes),
+                                   listener_urls_, !open && (closed_ || closes), &lists);
+    if (!rules.ok()) return rules.error();
+    TriedRules out{std::move(rules).value()};
+    add_affected_by_lists(lists_, lists, out.affected);
+    return out;
 }
 
 Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::string& text) const {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/access/affected_clients.h"
+#include "broker/access/tried_rules.h"
 #include "broker/admin_types/acl_target.h"
 #include "broker/admin_types/security.h"
 #include "broker/security/access_file.h"
@@ -65,8 +66,7 @@ class AclStore {
     [[nodiscard]] const std::shared_ptr<const AccessRules>& rules() const { return rules_; }
     [[nodiscard]] uint64_t version() const { return rules_version_; }
     // See OwnFacts::rules_with.
-    [[nodiscard]] Result<std::shared_ptr<const AccessRules>> rules_with(const RulesChanges& changes,
-                                                                        bool open) const;
+    [[nodiscard]] Result<TriedRules> rules_with(const RulesChanges& changes, bool open) const;
 
     // Asked by administrators.
     [[nodiscard]] Result<CheckedRules> check_rules(const std::string& name,

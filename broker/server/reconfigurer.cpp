@@ -60,7 +60,7 @@ void Reconfigurer::add_orders(OwnFacts& facts) {
         return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
     };
     facts.rules_with = [this](const RulesChanges& changes, bool open) {
-        return on_main<std::shared_ptr<const AccessRules>>(
+        return on_main<TriedRules>(
             [this, changes, open] { return parts_.acl.rules_with(changes, open); });
     };
     facts.rule_findings = [this] { return parts_.acl.findings(); };
@@ -94,7 +94,7 @@ Result<std::vector<OptionChange>> Reconfigurer::set_options(const OptionOrder& o
         node_.log.info(kOptionChanged, {{"option", each.option}, {"at", "quoratectl"}});
         parts_.audit.note_act("set", each.option + "=" + each.after, "done");
     }
-    apply_limits();
+    apply_limits(AffectedClients());  // No option that decides on a login can be set.
     if (parts_.loops.loops_are_through()) return changes;
     return Error{ErrorCode::Unavailable,
                  "the option is set, but a stalled event loop has not applied it yet"};
@@ -332,7 +332,7 @@ FrontEndOptions Reconfigurer::loop_options() const {
     return options;
 }
 
-void Reconfigurer::apply_limits() {
+void Reconfigurer::apply_limits(const AffectedClients& logins) {
     node_.note_limits();
     {
         const std::lock_guard lock(mutex_);
@@ -345,7 +345,7 @@ void Reconfigurer::apply_limits() {
         listeners[i]->set_connections_max(node_.config.listeners[i].max_connections);
         listeners[i]->set_allow_from(node_.config.listeners[i].allow_from);
     }
-    tell_loops(AffectedClients::everybody());
+    tell_loops(logins);
     parts_.acl.follow_options();
     parts_.connectors.hold_all(node_.config.node.hold_connectors);
     parts_.cluster.set_client_events(node_.config.events.clients, node_.config.events.online);

@@ -76,8 +76,8 @@ class Reconfigurer {
     // Gives them to the stores, but not to the loops, and adds the clients whose logins they
     // concern. False: nothing has changed.
     bool take_rights(const cluster::BrokerRecords& records, AffectedClients& logins);
-    // After the configuration has changed. It includes tell_loops(), for all clients.
-    void apply_limits();
+    // After the configuration has changed. It includes tell_loops().
+    void apply_limits(const AffectedClients& logins = AffectedClients::everybody());
     // The loops get the options, the users and the rules in one step.
     void tell_loops(const AffectedClients& logins);
 

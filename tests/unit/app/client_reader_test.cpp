@@ -6,6 +6,7 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/inspect/client_scan.h"
+#include "broker/inspect/rules_trial.h"
 #include "tests/unit/app/front_end_rig.h"
 #include "tests/unit/catch.h"
 
@@ -29,6 +30,18 @@ struct VisitedIds {
 
     std::vector<std::string> ids;
 };
+
+// The loop turns on this thread while another one asks.
+void ask_beside(FrontEndRig& rig, const std::function<void()>& ask) {
+    std::atomic<bool> over = false;
+    std::thread asks([&] {
+        ask();
+        over = true;
+    });
+    const bool answered = rig.until([&over] { return over.load(); });
+    asks.join();
+    REQUIRE(answered);
+}
 
 }  // namespace
 
@@ -83,17 +96,33 @@ TEST_CASE("A search for some client IDs visits no other client") {
     for (const char* id : {"absent", "wanted", "wanted"})
         only.add(AffectedClients::By::ClientId, id);
     auto visitor = std::make_unique<VisitedIds>();
-    std::atomic<bool> over = false;
     Result<bool> found = false;
-    std::thread asks([&] {
+    ask_beside(rig, [&] {
         found = scan_clients({&rig.front_end}, std::chrono::seconds(20), only, visitor);
-        over = true;
     });
-    const bool answered = rig.until([&over] { return over.load(); });
-    asks.join();
-    REQUIRE(answered);
     REQUIRE((found.ok() && *found));
     CHECK(visitor->ids == std::vector<std::string>{"wanted"});
+}
+
+TEST_CASE("A trial of rules judges only the clients that the change can concern") {
+    FrontEndRig rig;
+    std::vector<std::unique_ptr<FrontEndRig::Mqtt>> clients;
+    for (const char* id : {"a", "b", "c"})
+        rig.subscribe(*clients.emplace_back(rig.memory_client(id)), "news");
+    // These rules allow nothing, so each client that is judged is counted.
+    TriedRules tried{std::make_shared<const AccessRules>()};
+    v1::RulesTrialQuestion question;
+    const auto judged = [&] {
+        Result<v1::RulesTrialPart> part = v1::RulesTrialPart();
+        ask_beside(rig, [&] { part = try_on_loops({&rig.front_end}, tried, question); });
+        REQUIRE(part.ok());
+        return part->counts().clients_affected();
+    };
+    CHECK(judged() == 0);
+    tried.affected.add(AffectedClients::By::ClientId, "b");
+    CHECK(judged() == 1);
+    question.mutable_context()->add_removed_tenants("acme");
+    CHECK(judged() == 3);
 }
 
 }  // namespace quorate::broker::test
