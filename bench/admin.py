@@ -37,6 +37,7 @@ PARTS = ("methods", "idle", "list", "quota")
 WAYS = ("gRPC", "REST")
 GROWTH_MAX = 2.0
 NOISE_MS = 0.25  # a lower cost counts as this
+SMALL_BYTES = 500  # and so does a shorter answer
 READ_SECONDS = 0.02  # for which a read is repeated
 RUNS_IF_FLAGGED = 2  # times as many
 
@@ -67,7 +68,7 @@ class Runs:
 def growth(usual: Runs, large: Runs) -> float:
     """That of the CPU time over that of the answer."""
     return (max(large.cpu_ms(), NOISE_MS) / max(usual.cpu_ms(), NOISE_MS) /
-            max(1.0, large.size() / max(1.0, usual.size())))
+            max(1.0, large.size() / max(SMALL_BYTES, usual.size())))
 
 
 class Methods:
@@ -81,7 +82,7 @@ class Methods:
 
     def call(self, site: Site, case: Case, way: str, request: dict[str, object]) -> Answer:
         answer = (site.api.exchange(case.method, request)[0] if way == "gRPC"
-                  else site.api.rest(case.method, case.path(), request))
+                  else site.api.rest(case.method, case.route, request))
         if answer.refusal and not case.refused:
             raise RuntimeError(f"{case.name}: {answer.refusal}")
         return answer
@@ -157,13 +158,15 @@ def note(text: str) -> None:
     print(time.strftime("%X"), text, file=sys.stderr)
 
 
-def check_cases(site: Site) -> None:
+def chains_for(site: Site, chosen: list[list[Case]]) -> list[list[Case]]:
+    """Leaves out what an older build lacks. Fails if the node has something without a case."""
     cases = [case for chain in CHAINS for case in chain]
     methods = site.ctl("-o", "jsonpath=.entries[*].name", "api", "list").replace(".", "/").split()
     methods.remove("Health/Check")  # gRPC's own probe, which is no admin method
     if lacking := ((set(methods) - {case.method for case in cases}) |
                    (site.api.routes() - {shape_of(case.route) for case in cases})):
         raise RuntimeError(f"admin_cases.py has no case for {', '.join(sorted(lacking))}")
+    return [chain for chain in chosen if all(case.method in methods for case in chain)]
 
 
 def measure_pair(options: argparse.Namespace) -> list[Verdict]:
@@ -171,7 +174,7 @@ def measure_pair(options: argparse.Namespace) -> list[Verdict]:
     spares = options.runs * RUNS_IF_FLAGGED * len(WAYS)
     with sites(options.quorate, options.nodes, dict(options.set),
                (options.scale, 10 * options.scale), spares) as pair:
-        check_cases(pair[0])
+        chains = chains_for(pair[0], options.chains)
         note("storing sessions and retained messages")
         for site in pair:
             site.fill_stored()
@@ -187,8 +190,8 @@ def measure_pair(options: argparse.Namespace) -> list[Verdict]:
         learn_idle([site.meter for site in pair], options.idle_seconds)
         if "methods" in options.only:
             methods = Methods(pair, options)
-            methods.run(options.chains)
-            verdicts += methods.report([case for chain in options.chains for case in chain])
+            methods.run(chains)
+            verdicts += methods.report([case for chain in chains for case in chain])
         if "list" in options.only:
             verdicts += admin_costs.listing(pair[1], options.runs)
     return verdicts

@@ -34,10 +34,6 @@ class Case:
     def name(self) -> str:
         return f"{self.method} ({self.variant})" if self.variant else self.method
 
-    def path(self) -> str:
-        """`route`, where a name that the method's request has no field for is filled in."""
-        return self.route.replace("{banned}", "banned-1")
-
     def request_for(self, site: Site, number: int) -> Json:
         request: Json = json.loads(json.dumps(self.request).replace("<n>", str(number)))
         return {**request, **(self.prepare(site, number) if self.prepare else {})}
@@ -128,6 +124,13 @@ def away(site: Site, number: int) -> Json:
     return {}
 
 
+def removed(site: Site, number: int) -> Json:
+    """A removal that takes long goes on after its answer."""
+    site.until(lambda: "tenants" in site.api.call(
+        "Tenants/TenantList", removed=True, text=f"new-{number}"), "the tenant's removal")
+    return {}
+
+
 def gateway(site: Site, _: int) -> Json:
     return {"text": json.dumps({"connectors": {"floor": {"to": "floor", "bacnet": {"devices": [
         {"name": "d", "address": site.station.address, "instance": 1}]}}}})}
@@ -174,6 +177,7 @@ CLIENTS = [
     change("Admin/ClientDisconnect", "DELETE clients/{client_id}", client_id="spare-live-<n>"),
     read("Clients/ClientSearch").scanning(COUNTS_MATCHES),
     read("Clients/ClientSearch", text="device-1", sort="queued").of("text").scanning(BY_TEXT),
+    read("Clients/ClientSearch", tenant="tenant-0").of("tenant"),
     read("Clients/ClientHistory", client_id="live-1"),
     read("Clients/DeliveryExplain", client_id="live-1", topic="live/1/command"),
     read("Clients/DeliveryExplain", client_id="slow", topic="backlog").of("offline"),
@@ -181,6 +185,7 @@ CLIENTS = [
     read("Shards/SessionList", "GET sessions", limit=PAGE),
     read("Shards/SessionList", "GET sessions", client_id="device-1").of("one ID"),
     read("Shards/SessionList", "GET queues", limit=PAGE, queued_min=1).of("with queues"),
+    read("Shards/SessionList", "GET sessions", tenant="tenant-0").of("tenant"),
     read("Shards/SessionShow", "GET sessions/{name}", name="slow"),
     change("Shards/SessionDelete", "DELETE sessions/{name}", name="spare-session-<n>"),
     change("Shards/SessionDeleteAway", client_id="spare-away-<n>", away_seconds=1).after(away),
@@ -216,7 +221,7 @@ QUEUES = [
     read("Shards/QueuePeek", "GET shared-queues/{group}/messages/{number}",
          group=JOBS).of("group").after(first_shared),
     change("Shards/QueuePurge", "DELETE queues/{name}/messages", name="spare-queue-<n>"),
-    read("Queues/DeclaredQueueList", "GET declared-queues"),
+    read("Queues/DeclaredQueueList", "GET declared-queues", limit=PAGE),
     read("Queues/DeclaredQueueShow", "GET declared-queues/{name}", name="queue-1"),
     change("Queues/DeclaredQueueRedrive", "POST declared-queues/{name}/redrive",
            name="queue-0").after(rejected_job),
@@ -239,10 +244,10 @@ ACCESS = [
     read("Admin/AclPut", "PUT acls/{name}", name="new", text="rules: [{deny: all, topic: unused}]",
          dry_run=True).of("impact on all").scanning("a rule without a user concerns every client"),
     change("Admin/AclApply", put={"applied": ACL}),
-    read("Nodes/BanList"), read("Nodes/BanPage", "GET bans/clients", limit=100),
-    read("Nodes/BanPage", "GET bans/users", limit=100).of("users"),
-    read("Nodes/BanPage", "GET bans/clients/{banned}").of("one client"),
-    read("Nodes/BanPage", "GET bans/users/{banned}").of("one user"),
+    read("Nodes/BanList"), read("Nodes/BanPage", "GET bans/clients", limit=PAGE),
+    read("Nodes/BanPage", "GET bans/users", limit=PAGE).of("users"),
+    read("Nodes/BanPage", "GET bans/clients/{start}", start="banned-1").of("from a client"),
+    read("Nodes/BanPage", "GET bans/users/{start}", start="banned-1").of("from a user"),
     read("Upkeep/TokenList"),
     read("Tenants/TenantList", "GET tenants", limit=PAGE),
     read("Tenants/TenantShow", "GET tenants/{name}", name="tenant-0"),
@@ -288,7 +293,7 @@ CHAINS = [[case] for case in NODES + CLIENTS + TOPICS + QUEUES + ACCESS + CONNEC
     [change("Tenants/TenantCreate", "POST tenants", name="new-<n>"),
      change("Tenants/TenantUpdate", "PUT tenants/{name}", name="new-<n>", quotas={"sessions": 9}),
      change("Tenants/TenantRemove", "DELETE tenants/{name}", name="new-<n>"),
-     change("Tenants/TenantPurge", "POST tenants/{name}/purge", name="new-<n>"),
+     change("Tenants/TenantPurge", "POST tenants/{name}/purge", name="new-<n>").after(removed),
      change("Tenants/TenantForget", "DELETE tenants/{name}/tombstone", name="new-<n>")],
     [change("Queues/DeclaredQueueCreate", "POST declared-queues", name="new", filter="new"),
      change("Queues/DeclaredQueueUpdate", "PUT declared-queues/{name}", name="new",
