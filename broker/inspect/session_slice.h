@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "broker/tracing/patterns.h"
-#include "cluster/shard/shard_state.h"
+#include "cluster/runtime/node_look.h"
 #include "proto/mqtt/mount.h"
 
 namespace quorate::broker {
