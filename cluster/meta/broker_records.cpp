@@ -1,5 +1,6 @@
 #include "cluster/meta/broker_records.h"
 
+#include "cluster/meta/meta_state.h"
 #include "cluster/meta/revisions.h"
 #include "cluster/meta/staging.h"
 #include "proto/base/hash.h"
@@ -25,6 +26,10 @@ std::string_view BrokerRecords::text_of(RecordKind table, std::string_view key) 
 uint64_t BrokerRecords::revision_of(RecordKind table, std::string_view key) const {
     const DefinitionKind* const kind = kind_of(table, key);
     return kind != nullptr ? revisions->of(*kind, key, text_of(table, key)) : 0;
+}
+
+MetaAnswer BrokerRecords::rehearse(std::span<const RecordChange> changes) const {
+    return MetaState::rehearse(*this, changes);
 }
 
 void ChangeList::put(RecordKind table, std::string_view key, std::string_view text,

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,6 +47,8 @@ struct BrokerRecords {
     [[nodiscard]] std::string_view text_of(RecordKind table, std::string_view key) const;
     // See Revisions::of().
     [[nodiscard]] uint64_t revision_of(RecordKind table, std::string_view key) const;
+    // See MetaState::rehearse().
+    [[nodiscard]] MetaAnswer rehearse(std::span<const RecordChange> changes) const;
 };
 
 // By key, after a change; in a dry run, as they are.

@@ -37,22 +37,23 @@ std::string_view tenant_of_queue(std::string_view key, std::string_view text) {
 
 constinit const std::array<DefinitionKind, 5> kDefinitionKinds{{
     {DefinitionId::User, "user", "user", RecordKind::User, "", kMetaTextMax, kUsersMax,
-     "2,000,000 users; removed ones count too, until `quoratectl user forget` deletes their "
-     "tombstones",
+     "the cluster would have more than its limit of 2,000,000 users; removed ones count too, until "
+     "`quoratectl user forget` deletes their tombstones",
      Feature::Fleets, any_text_defines, tenant_of_user},
     {DefinitionId::Acl, "acl", "ACL list", RecordKind::Rules, "", kAclListBytesMax, kAclListsMax,
-     "64 ACL lists; merge or remove some", Feature::Fleets, any_text_defines, in_no_tenant},
+     "the cluster would have more than its limit of 64 ACL lists; merge or remove some",
+     Feature::Fleets, any_text_defines, in_no_tenant},
     {DefinitionId::Connector, "connector", "connector", RecordKind::Connector, "",
-     MetaState::kConnectorBytesMax, MetaState::kConnectorsMax, "256 connectors",
-     Feature::Connectors, any_text_defines, in_no_tenant},
+     MetaState::kConnectorBytesMax, MetaState::kConnectorsMax,
+     "a cluster has at most 256 connectors", Feature::Connectors, any_text_defines, in_no_tenant},
     {DefinitionId::Tenant, "tenant", "tenant", RecordKind::User, mqtt::kTenantKeyPrefix,
      kMetaTextMax, mqtt::kTenantsMax,
-     "50,000 tenants; removed ones count too, until `quoratectl tenant forget` deletes their "
-     "tombstones",
+     "the cluster would have more than its limit of 50,000 tenants; removed ones count too, until "
+     "`quoratectl tenant forget` deletes their tombstones",
      Feature::Tenants, defines_tenant, in_no_tenant},
     {DefinitionId::Queue, "queue", "queue", RecordKind::User, kQueueKeyPrefix, kMetaTextMax,
-     kDeclaredQueuesMax, "2,000 declared queues", Feature::WaitingMessages, any_text_defines,
-     tenant_of_queue},
+     kDeclaredQueuesMax, "the cluster would have more than its limit of 2,000 declared queues",
+     Feature::WaitingMessages, any_text_defines, tenant_of_queue},
 }};
 
 const DefinitionKind* kind_of(RecordKind table, std::string_view key) {

@@ -28,7 +28,7 @@ struct DefinitionKind {
     std::string_view key_prefix;  // before the name
     std::size_t bytes_max;        // of a text
     std::size_t count_max;
-    const char* limit;  // `count_max` in words, with what to do about it
+    const char* too_many;  // the refusal at `count_max`
     Feature needs;
     // Whether a text is a definition, and neither a tombstone nor damaged.
     bool (*defines)(std::string_view key, std::string_view text);

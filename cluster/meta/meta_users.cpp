@@ -28,8 +28,7 @@ T& copied(std::shared_ptr<const T>& shared) {
 }
 
 MetaRefusal too_many(DefinitionId id) {
-    return {MetaCode::LimitExceeded,
-            fmt::format("the cluster would have more than its limit of {}", kind_of(id).limit)};
+    return {MetaCode::LimitExceeded, kind_of(id).too_many};
 }
 
 MetaRefusal too_large(const DefinitionKind* kind, std::string_view key) {

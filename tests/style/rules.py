@@ -27,6 +27,7 @@ CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/topics/usage_tracker.h", "cluster/meta/user_table.h",
                   "cluster/meta/queue_table.h", "cluster/meta/tenant_table.h",
                   "cluster/sessions/queue_settings.h",
+                  "cluster/meta/definition_kinds.h", "cluster/meta/revisions.h",
                   "cluster/sessions/redriven_mark.h", "cluster/meta/line_note.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/history",
                 "cluster/sessions", "cluster/topics", "cluster/shard",

@@ -8,7 +8,6 @@
 #include "broker/admin/apply/ownership.h"
 #include "broker/security/record_fingerprint.h"
 #include "cluster/meta/definition_kinds.h"
-#include "cluster/meta/meta_state.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/bytes.h"
 #include "proto/base/environment.h"
@@ -163,7 +162,7 @@ grpc::Status StageBuilder::send() {
     const auto conditional =
         std::ranges::find_if(changes(), &cluster::RecordChange::needs_revisions);
     if (conditional != changes().end() && !allows(list_.read().level, cluster::Feature::Revisions))
-        return stage_status(cluster::MetaState::rehearse(list_.read(), {conditional, 1}));
+        return stage_status(list_.read().rehearse({conditional, 1}));
     for (auto next = changes().begin(); next != changes().end();) {
         cluster::StageChanges part{stage.id(), stage.base(), stage.parts(), 0, {}};
         for (std::size_t bytes = 0; next != changes().end() && bytes < kPartBytes; ++next) {

@@ -11,7 +11,7 @@
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/rules_write.h"
 #include "broker/admin/tenants/tenant_views.h"
-#include "cluster/meta/meta_state.h"
+#include "cluster/meta/revisions.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -209,8 +209,7 @@ grpc::Status SwitchCall::rehearse(const std::vector<cluster::RecordChange>& of_c
     const Status meant = check_staged_lists(parts_.target, staged_lists(), changes_);
     if (!meant.ok()) return status_of(meant.error());
     staged_.insert(staged_.end(), of_connectors.begin(), of_connectors.end());
-    const cluster::MetaAnswer answer =
-        cluster::MetaState::rehearse(parts_.target.definitions.records(), staged_);
+    const cluster::MetaAnswer answer = parts_.target.definitions.records().rehearse(staged_);
     staged_ = {};
     return stage_status(answer);
 }

@@ -4,6 +4,7 @@
 // | undrain NODE | decommission NODE WHY | gone NODE | forget NODE | down NODE START
 // | place GROUP VERSION voters=1,2 learners=3 | replace GROUP NODE.NUMBER
 // | configured GROUP INDEX voters=1.1,2.1 outgoing= learners= | nodes | group GROUP | restart
+// | put KIND NAME TEXT... [if=REVISION] [names=TENANT], where no text removes
 // | zone NODE ZONE; start takes level=N,
 // with token=N for a token of one's own. Replicas are written NODE.NUMBER.
 #pragma once
@@ -61,6 +62,7 @@ class MetaScenes {
     std::string run(const SceneLine& line) {
         const std::string& verb = line.at(0);
         if (verb == "form") return form(line);
+        if (verb == "put") return put(line);
         if (verb == "nodes") return print_nodes();
         if (verb == "group") return print_group(line);
         if (verb == "restart") {
@@ -87,6 +89,19 @@ class MetaScenes {
             names.push_back(line.at(i));
         return print(meta_.ask(form_of(names, static_cast<uint32_t>(line.number(1)),
                                        static_cast<uint32_t>(line.number(2)))));
+    }
+    std::string put(const SceneLine& line) {
+        const auto kind = std::ranges::find(kDefinitionKinds, line.at(1), &DefinitionKind::word);
+        const std::string key = std::string(kind->key_prefix) + line.at(2);
+        std::string words;
+        for (std::size_t i = 3; i < line.size(); ++i)
+            words += (words.empty() ? "" : " ") + line.at(i);
+        ChangeList list(meta_.state.records());
+        if (!line.text("if").empty()) list.require(kind->table, key, line.number("if", 0));
+        list.put(kind->table, key, words, line.text("names"));
+        const MetaAnswer answer = meta_.ask(ChangeDefinitions{list.changes()});
+        if (answer.code != MetaCode::Applied) return answer.why + "\n";
+        return "revision " + std::to_string(answer.revisions.back()) + "\n";
     }
     MetaCommandBody command(const SceneLine& line) {
         const std::string& verb = line.at(0);

@@ -17,6 +17,9 @@ TEST_CASE("A copy keeps its id while the group has it, and gets a new one when i
           "[R-8]") {
     run("groups");
 }
+TEST_CASE("Definitions keep their revisions and references", "[definitions]") {
+    run("definitions");
+}
 
 }  // namespace
 }  // namespace quorate::cluster
