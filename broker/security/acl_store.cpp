@@ -310,33 +310,6 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
     return checked;
 }
 
-Result<cluster::MetaCode> AclStore::change_rules(const RulesChanges& changes, bool dry_run) {
-    using cluster::MetaCode;
-    const auto stored = cluster_.rules();
-    const cluster::MetaRules before = stored != nullptr ? *stored : cluster::MetaRules();
-    const cluster::MetaRules after = lists_after(before, changes);
-    std::vector<cluster::TextChange> command;
-    for (const auto& [name, text] : changes) {
-        if (dry_run && text.empty() && !before.contains(name)) return MetaCode::NotFound;
-        if (text.size() > cluster::kAclListBytesMax) {
-            return Error{ErrorCode::LimitExceeded,
-                         fmt::format("the ACL list \"{}\" exceeds the limit of {} KiB; split it",
-                                     name, cluster::kAclListBytesMax >> 10U)};
-        }
-        command.push_back(
-            {name, text.empty() ? std::nullopt : std::optional<std::string_view>(text)});
-    }
-    if (after.size() > cluster::kAclListsMax) {
-        return Error{
-            ErrorCode::LimitExceeded,
-            fmt::format(
-                "the cluster would have more than its limit of {} ACL lists; merge or remove some",
-                cluster::kAclListsMax)};
-    }
-    if (dry_run) return MetaCode::Applied;
-    return cluster_.change_rules(std::move(command));
-}
-
 void AclStore::note_openness(const AccessRules* rules) {
     left_open_ = leaves_open(rules) && cluster_.users()->contains(kAclRemovedKey);
     metrics_.set<Metric::AclRemoved>(left_open_ ? 1 : 0);

@@ -74,7 +74,6 @@ class AclStore {
     // Dead rules that these lists would cause in others, or have because of others.
     [[nodiscard]] std::vector<std::string> joined_warnings(const RulesChanges& changes) const;
     // Requires: a text is one that check_rules() gave.
-    [[nodiscard]] Result<cluster::MetaCode> change_rules(const RulesChanges& changes, bool dry_run);
     // The last list was removed, and that has left a listener of this node without an ACL.
     [[nodiscard]] bool left_open() const { return left_open_; }
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;

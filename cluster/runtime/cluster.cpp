@@ -656,10 +656,6 @@ Result<MetaCode> Cluster::change_users_briefly(std::vector<TextChange> changes) 
     return impl_->nodes->change(ChangeUsers{std::move(changes)}, kReplaceLimit);
 }
 
-Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
-    return impl_->nodes->change(ChangeRules{std::move(changes)});
-}
-
 Result<MetaAnswer> Cluster::stage(const StageChanges& command) {
     return impl_->nodes->ask(command);
 }

@@ -252,7 +252,6 @@ class Cluster {
     [[nodiscard]] Result<MetaCode> change_user(const std::string& name,
                                                const std::optional<std::string>& text);
     [[nodiscard]] Result<MetaCode> change_users_briefly(std::vector<TextChange> changes);
-    [[nodiscard]] Result<MetaCode> change_rules(std::vector<TextChange> changes);
     // A switch is answered like those.
     [[nodiscard]] Result<MetaAnswer> stage(const StageChanges& command);
     [[nodiscard]] Result<MetaAnswer> switch_stage(const SwitchStage& command);
