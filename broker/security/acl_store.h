@@ -73,7 +73,6 @@ class AclStore {
                                                    const std::string& text) const;
     // Dead rules that these lists would cause in others, or have because of others.
     [[nodiscard]] std::vector<std::string> joined_warnings(const RulesChanges& changes) const;
-    // Requires: a text is one that check_rules() gave.
     // The last list was removed, and that has left a listener of this node without an ACL.
     [[nodiscard]] bool left_open() const { return left_open_; }
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
