@@ -18,6 +18,7 @@
 
 #include "cluster/runtime/cluster.h"
 #include "cluster/runtime/node_look.h"
+#include "cluster/sessions/queue_limits.h"
 #include "proto/base/log.h"
 
 namespace quorate::broker {

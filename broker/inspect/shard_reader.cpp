@@ -118,11 +118,11 @@ SessionId next_sessions(const cluster::ShardState& state, std::string_view ids,
         return out.size() == max ? out.back().id : SessionId();
     }
     out.clear();
-    const std::vector<SessionId> ids = state.matching_sessions(topic, after, max);
-    for (const SessionId id : ids) {
+    const std::vector<SessionId> found = state.matching_sessions(topic, after, max);
+    for (const SessionId id : found) {
         if (auto session = state.session(id)) out.push_back(std::move(*session));
     }
-    return ids.size() == max ? ids.back() : SessionId();
+    return found.size() == max ? found.back() : SessionId();
 }
 
 // Visits the sessions that are asked for, until `visit` answers false or kPageEntries have been

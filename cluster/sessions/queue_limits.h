@@ -9,6 +9,10 @@
 
 namespace quorate::cluster {
 
+// A queue with so many messages or bytes is a backlog, of which an operator is told.
+inline constexpr uint64_t kOfflineBacklogMessages = 1000;
+inline constexpr uint64_t kOfflineBacklogBytes = 16ULL << 20U;
+
 // Says what a full queue does with a message. Every drop is counted. Part of the stored format.
 enum class QueuePolicy : uint8_t {
     DropOldest,

@@ -47,9 +47,6 @@
 namespace quorate::cluster {
 
 inline constexpr std::string_view kConnectorIdPrefix = "$connector/";
-// A queue with so many messages or bytes is a backlog, of which an operator is told.
-inline constexpr uint64_t kOfflineBacklogMessages = 1000;
-inline constexpr uint64_t kOfflineBacklogBytes = 16ULL << 20U;
 
 struct Will {
     BodyId body;
