@@ -76,7 +76,7 @@ AttachPlan PartitionRunner::attach_plan() const {
     plan.reporter = job_.reporter;
     plan.queue = {1, 1, cluster::QueuePolicy::DropOldest};
     plan.remove = record().state == Record::State::Removing;
-    const std::optional<Definition>& definition = job_.connector.definition;
+    const auto& definition = job_.connector.definition;
     if (plan.remove || !definition) return plan;
     const Settings& settings = definition->settings;
     plan.session = definition->driver->plan();
@@ -145,7 +145,7 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
         loop->open_internal(std::make_unique<LoopClient>(*loop, std::move(plan), pipe));
     });
     const bool attached = pipe->await_attached();
-    const std::optional<Definition>& definition = job_.connector.definition;
+    const auto& definition = job_.connector.definition;
     if (attached && record().state == Record::State::Removing) {
         removed_.store(true);
     } else if (attached && skip && definition) {
