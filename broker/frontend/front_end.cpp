@@ -119,8 +119,9 @@ void FrontEnd::add_endpoint(std::unique_ptr<Endpoint> endpoint) {
 
 void FrontEnd::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version,
                          const AffectedClients& affected) {
-    // An apply changes users and rules at once, and nobody may meet the new rules with old groups.
-    if (rules.get() != access_.rules_in_force()) authenticator_.finish_review();
+    // An apply changes users at once with rules or a tenant's mark, and nobody may meet the new
+    // rights with an old login.
+    authenticator_.finish_review();
     access_.set_rules(std::move(rules), version, affected);
 }
 

@@ -244,6 +244,9 @@ TEST_CASE("Many clients of one user are ended in slices, but before they meet ot
     SECTION("with other rules") {
         scene.rig.front_end.set_rules(std::make_shared<const AccessRules>(), 2, {});
     }
+    SECTION("with another mark of a tenant, which leaves the rules as they are") {
+        scene.rig.front_end.set_rules(nullptr, 2, {});
+    }
     CHECK(scene.drop_ended() == 600);
 }
 
