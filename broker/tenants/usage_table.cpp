@@ -51,7 +51,7 @@ cluster::TenantPrefixes UsageTable::prefixes(uint64_t since_version) const {
             return owner != nullptr && !owner->record.removed ? owner->name() : std::string_view();
         };
     }
-    if (since_version == 0 || since_version < oldest_version_) return out;
+    if (since_version < oldest_version_) return out;
     out.changed.emplace();
     for (auto at =
              std::ranges::upper_bound(prefix_changes_, since_version, {}, &PrefixChange::version);

@@ -158,4 +158,13 @@ TEST_CASE("A shard is told which prefixes have changed, or to count all", "[tena
     CHECK(table.prefixes(table.version()).changed->empty());
 }
 
+TEST_CASE("The first tenant makes no shard count all its retained messages", "[G17]") {
+    UsageTable table;
+    const uint64_t before = table.version();
+    table.follow(std::make_shared<const TenantTable>(std::vector<mqtt::TenantRecord>{{"a", "a/"}}));
+    const cluster::TenantPrefixes told = table.prefixes(before);
+    REQUIRE(told.changed);
+    CHECK(*told.changed == std::vector<std::pair<std::string, std::string>>{{"a", "a/"}});
+}
+
 }  // namespace quorate::broker
