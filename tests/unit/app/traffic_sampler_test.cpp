@@ -101,10 +101,7 @@ TEST_CASE("Long topics are cut, and a full ring shortens the time that rates cov
 TEST_CASE("A loop that stands still is left out of the top lists") {
     FrontEndRig rig;
     TopReader reader({&rig.front_end});
-    v1::OverviewPart part;
-    REQUIRE(part.ParseFromString(reader.read()));
-    CHECK(part.has_top());
-    CHECK_FALSE(part.top().complete());
+    CHECK_FALSE(reader.read().complete());
     rig.turn();
 }
 

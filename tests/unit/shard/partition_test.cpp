@@ -61,9 +61,10 @@ TEST_CASE("The index pages through the sessions that match a topic, also partiti
     scene.subscribe(mqtt::QoS::AtLeastOnce);
     std::vector<SessionId> expected{scene.session.session};
     scene.attach.queue_limits = {};
+    std::string client_id(scene.attach.client_id);
     for (const std::string filter :
          {"b", "a/+", "$share/g/a/#", "a/b", "$share/g/c", "a/+", "$share/h/+/b", "c"}) {
-        scene.attach.client_id += "x";
+        scene.attach.client_id = client_id += "x";
         scene.connect();
         scene.run(Subscribe{
             scene.session.session, scene.session.epoch, {{filter, mqtt::QoS::AtLeastOnce}}});
