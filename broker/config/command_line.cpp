@@ -87,7 +87,8 @@ void add_tasks(CLI::App& app, StartBroker& start) {
         ->option_text("FILE")
         ->excludes("--restore")
         ->check(CLI::ExistingFile);
-    // The interface of `quoratectl backup salvage`.
+    // The interface of `quoratectl backup restore --dry-run` and `backup salvage`.
+    app.add_flag("--check-restore", start.check_restore)->group("")->needs("--restore");
     app.add_flag("--salvage", start.salvage)->group("");
     app.add_option("--salvage-also", start.salvage_also)->group("")->allow_extra_args(false);
 }

@@ -44,6 +44,8 @@ struct StartBroker {
     bool resume_connectors = false;
     // Of --keep-tokens: the admin tokens that were issued before a restore stay valid.
     bool keep_tokens = false;
+    // Of --check-restore: a restore only reports what it would refuse.
+    bool check_restore = false;
 
     [[nodiscard]] bool serves() const {
         return access_question.empty() && backup.empty() && mosquitto_db.empty() && !salvage;

@@ -30,6 +30,7 @@
 #include "broker/server/salvage_command.h"
 #include "broker/server/settings.h"
 #include "broker/server/start_checks.h"
+#include "cluster/runtime/start_check.h"
 #include "proto/base/log.h"
 #include "proto/base/url_text.h"
 #include "proto/base/version.h"
@@ -190,8 +191,26 @@ int run(StartBroker& start, const char* revision, const ServerSeams& seams) {
 }
 
 // What went wrong with the backup is 1, with the configuration 2, with the data directory 3.
+int restore_failure(const Error& error) {
+    fmt::print(stderr, "quorate: {}\n", error.message);
+    switch (error.code) {
+        case ErrorCode::Corrupt:
+        case ErrorCode::NotFound:
+            return 1;
+        case ErrorCode::InvalidArgument:
+            return 2;
+        default:
+            return 3;
+    }
+}
+
 int restore(const StartBroker& start) {
     ::umask(077);
+    if (start.check_restore) {
+        Status fits = cluster::check_restore(cluster_options(start.config), start.backup);
+        if (fits.ok()) fits = check_writable(start.config.node.data_dir);
+        return fits.ok() ? 0 : restore_failure(fits.error());
+    }
     const auto& file = start.config.connectors;
     connector::Restorer connectors(start.resume_connectors,
                                    {file.text, file.file, true, file.places},
@@ -201,21 +220,10 @@ int restore(const StartBroker& start) {
         cluster::restore_backup(cluster_options(start.config), start.backup,
                                 std::bind_front(&connector::Restorer::restore, &connectors),
                                 std::bind_front(&RestoredTokens::keeps, &tokens));
-    if (restored.ok()) {
-        fmt::print("restored backup {} to data directory {}\n{}{}", start.backup,
-                   start.config.node.data_dir, tokens.report(), connectors.advice());
-        return 0;
-    }
-    fmt::print(stderr, "quorate: {}\n", restored.error().message);
-    switch (restored.error().code) {
-        case ErrorCode::Corrupt:
-        case ErrorCode::NotFound:
-            return 1;
-        case ErrorCode::InvalidArgument:
-            return 2;
-        default:
-            return 3;
-    }
+    if (!restored.ok()) return restore_failure(restored.error());
+    fmt::print("restored backup {} to data directory {}\n{}{}", start.backup,
+               start.config.node.data_dir, tokens.report(), connectors.advice());
+    return 0;
 }
 
 }  // namespace

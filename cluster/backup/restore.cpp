@@ -308,6 +308,9 @@ Status fill_directory(const RestoreOptions& options,
     storage::StorageOptions storage = options.storage;
     storage.restoring = true;
     if (Status vacant = check_vacant(storage); !vacant.ok()) return vacant;
+    if (options.dry_run)
+        return check_runs_alone(storage.data_dir).ok() ? Status()
+                                                       : already_holds_data(storage.data_dir);
     auto engine = storage::RocksEngine::open(storage);
     if (!engine.ok()) return engine.error();
     const auto named = name(**engine, options);

@@ -37,6 +37,7 @@ struct RestoreOptions {
     RestoreConnectors restore_connectors{};  // empty: their records stay as they are
     // Is asked once about the name of each entry of the users' table. Empty: all are kept.
     std::function<bool(std::string_view)> keep_record{};
+    bool dry_run = false;  // it ends before the first write
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "cluster/backup/restore.h"
 #include "cluster/node/alone.h"
 #include "cluster/node/node_file.h"
 #include "proto/base/text_file.h"
@@ -59,6 +60,13 @@ Result<NodeId> check_data_directory(const ClusterOptions& options) {
                          "`quoratectl backup salvage`, and start with an empty data directory"};
     }
     return record->bootstrap.node;
+}
+
+Status check_restore(const ClusterOptions& options, const std::string& file) {
+    RestoreOptions trial{options.host.storage, options.layout, options.shard, 0, options.node.name};
+    trial.feature_level = options.node.feature_level;
+    trial.dry_run = true;
+    return restore(trial, file);
 }
 
 std::string mark_diverged(const std::string& data_dir, const std::string& what) {

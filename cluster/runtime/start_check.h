@@ -15,6 +15,8 @@ namespace quorate::cluster {
 
 // Returns the ID of the node that the directory belongs to, or 0 if it is in no cluster yet.
 [[nodiscard]] Result<NodeId> check_data_directory(const ClusterOptions& options);
+// Returns what restore_backup() would refuse before its first write, and changes nothing.
+[[nodiscard]] Status check_restore(const ClusterOptions& options, const std::string& file);
 
 // Makes every later start refuse the directory, because a replica in it has diverged. Returns
 // the explanation for the operator.

@@ -166,12 +166,15 @@ class Alone(BackupCase):
             return ctl(second, "backup", "restore", *second.command()[1:], *more)[0]
 
         self.assertEqual(code(path, "--dry-run"), OK)
-        self.assertEqual(code(path, "--set", "cluster.shards=5"), USAGE)
-        self.assertEqual(code(__file__), FAILURE)
+        for flags in ["--dry-run"], []:
+            self.assertEqual(code(path, "--set", "cluster.shards=5", *flags), USAGE)
+            self.assertEqual(code(path, "--set", "cluster.feature_level=17", *flags), USAGE)
+            self.assertEqual(code(__file__, *flags), FAILURE)
         self.assertFalse(os.path.exists(second.data_dir))
         self.assertEqual(code(path), OK)
-        self.assertEqual(code(path), CONFLICT)
+        self.assertEqual([code(path, "--dry-run"), code(path)], [CONFLICT] * 2)
         self.assertTrue(self.durable(second.start(), "kept").connack.session_present)
+        self.assertEqual(code(path, "--dry-run"), CONFLICT)
         self.assertEqual(ctl(second, "-o", "name", "client", "bans")[1], "mallory\n")
 
     def test_a_backup_goes_through_a_pipe(self):

@@ -172,10 +172,10 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
     const auto& path = std::get<std::string>(source);
     BackupReader backup;
     if (auto refusal = read_backup(request, path, backup)) return *refusal;
-    std::vector<std::string> arguments{request.dry_run ? "--check-config" : "--restore=" + path};
-    if (request.resume_connectors && !request.dry_run)
-        arguments.emplace_back("--resume-connectors");
-    if (request.keep_tokens && !request.dry_run) arguments.emplace_back("--keep-tokens");
+    std::vector<std::string> arguments{"--restore=" + path};
+    if (request.dry_run) arguments.emplace_back("--check-restore");
+    if (request.resume_connectors) arguments.emplace_back("--resume-connectors");
+    if (request.keep_tokens) arguments.emplace_back("--keep-tokens");
     add_configuration(request, arguments);
     Progress progress(request, "restoring " + human_bytes(backup.bytes()));
     const Answer<int> ended = run_beside("quorate", std::move(arguments), &progress);
@@ -292,7 +292,7 @@ void add_backup_commands(CommandTable& table) {
         Flag{"--keep-tokens", &to.keep_tokens, "",
              "Keep the issued admin tokens, even those revoked since the backup"},
         Flag{"--dry-run", &to.dry_run, "",
-             "Check the backup and the configuration separately, and write nothing"});
+             "Check the backup, the configuration and the data directory, and write nothing"});
     table.add_lasting(
         "backup salvage", salvage_backup,
         "Write a backup from the data directory of a stopped node. For a cluster that has lost a "
