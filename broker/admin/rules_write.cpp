@@ -43,7 +43,7 @@ bool leaves_no_list(const cluster::MetaRules& stored, const RulesChanges& change
 }
 
 Status prepare_rules_change(const AdminTarget& target, const RulesChanges& changes, bool open,
-                            const Log& log) {
+                            const Log& log, const IfRevisions& conditions) {
     if (Status marked = mark_tenants(target, log); !marked.ok()) return marked;
     const cluster::MetaRules stored = target.definitions.rules();
     // Any removal counts, since another one may take the other lists at the same time.
@@ -54,7 +54,9 @@ Status prepare_rules_change(const AdminTarget& target, const RulesChanges& chang
     const bool opens = leaves_no_list(stored, changes) && (open || !closes);
     if (!opens && !(removes && closes)) return {};
     const auto noted = target.definitions.change(
-        [opens](cluster::ChangeList& list) {
+        [opens, &conditions](cluster::ChangeList& list) {
+            for (const auto& [name, revision] : conditions)
+                list.require(cluster::RecordKind::Rules, name, revision);
             if (opens) list.put(cluster::RecordKind::User, kAclRemovedKey, "1");
             list.put(cluster::RecordKind::User, kAclClosedKey, opens ? "" : "1");
             return Status();

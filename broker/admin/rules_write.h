@@ -28,9 +28,11 @@ namespace quorate::broker {
 
 // Stores what must hold before the lists change: the mark of each tenant, and that the cluster
 // stays closed without them. Neither changes a right while a list exists, so the change itself may
-// still fail. `open`: the removal of the last list is meant to open the topics.
+// still fail. `open`: the removal of the last list is meant to open the topics. That note is
+// stored only while the `conditions` on the lists hold.
 [[nodiscard]] Status prepare_rules_change(const AdminTarget& target, const RulesChanges& changes,
-                                          bool open, const Log& log);
+                                          bool open, const Log& log,
+                                          const IfRevisions& conditions = {});
 
 // The groups of a user, or of its tombstone, which a new user of that name escapes likewise.
 [[nodiscard]] std::string_view groups_before(const cluster::MetaUsers& records,

@@ -117,6 +117,14 @@ bool has_condition(const google::protobuf::Message& request) {
     });
 }
 
+// A conflict would tell a script that nothing was written.
+Refusal own_conflict(const std::string& reason, const std::string& undecided) {
+    return {ExitCode::Unavailable,
+            fmt::format("{}. An attempt at {} failed, but may have made this change; read the "
+                        "definition again",
+                        reason, undecided)};
+}
+
 // One call to one server.
 struct Exchange {
     std::shared_ptr<grpc::Channel> channel;
@@ -309,6 +317,7 @@ std::optional<Refusal> AdminClient::call_servers(const Call& what,
         std::chrono::system_clock::now() + (what.limit.count() == 0 ? timeout_ : what.limit);
     std::vector<std::string> unreachable;
     std::optional<Refusal> unavailable;  // the answer of a server that was reached
+    std::string undecided;               // the last server that failed after it had the request
     for (std::size_t tries = 0; tries < (what.once ? 1 : endpoint_.servers.size()); ++tries) {
         const std::string& server = endpoint_.servers[at_];
         if (auto missing = connect(server)) {
@@ -336,6 +345,9 @@ std::optional<Refusal> AdminClient::call_servers(const Call& what,
             kTransportErrors, [&text](std::string_view begin) { return text.starts_with(begin); });
         const std::string reason =
             text.empty() ? server + " failed the request without a reason" : plain_reason(text);
+        if (code == grpc::StatusCode::ABORTED && !undecided.empty() && has_condition(request))
+            return own_conflict(reason, undecided);
+        if (!was_turned_away(status)) undecided = server;
         if (!from_grpc && code != grpc::StatusCode::UNAVAILABLE)
             return Refusal{exit_code_of(code), reason, code == grpc::StatusCode::ABORTED};
         const bool connected = exchange.channel->GetState(false) == GRPC_CHANNEL_READY;

@@ -158,7 +158,6 @@ Status UserEditor::plan(UserBatch& batch, cluster::ChangeList& list) const {
             order.text = keeping_upgrade(*order.text, *order.before);
         order.replaces_tombstone = order.text && users->contains(cluster::removed_key(order.name));
         if (order.text && !order.before && !order.replaces_tombstone) ++created;
-        if (batch.removes_one && !order.before) return no_such_user(order.name);
         order.revision = list.read().revision_of(kUsers, order.name);
         // An apply is judged as a whole, with the tenants that it creates.
         if (!batch.whole) list.put(kUsers, order.name, order.text.value_or(""));
@@ -175,6 +174,8 @@ Status UserEditor::change_users(UserBatch& batch) const {
         });
     if (!revisions.ok()) return revisions.error();
     for (UserOrder& order : batch.orders) {
+        // Only after the write, because a node that is behind or cut off may lack the user.
+        if (batch.removes_one && !order.before) return no_such_user(order.name);
         if (const auto found = revisions->find(order.name); found != revisions->end())
             order.revision = found->second;
     }

@@ -2,17 +2,20 @@
 
 import concurrent.futures
 import json
+import select
+import socket
+import subprocess
 import unittest
 
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.console_http import ConsoleClient
 from lib.feature_level import FLOOR_LEVEL
-from lib.nodes import Nodes
+from lib.nodes import CTL, Nodes
 from lib.users import ctl
 from lib.wait import wait_until
 
-CONFLICT = 6
+NOT_FOUND, UNAVAILABLE, CONFLICT = 3, 5, 6
 
 
 def acl(number, more=""):
@@ -164,6 +167,55 @@ class OneNode(RevisionCase):
 
 class ThreeNodes(OneNode):
     count, options = 3, {"cluster.shards": 2}
+
+
+@quorate_only
+class FailedWrites(RevisionCase):
+    def test_a_write_whose_answer_is_lost_is_not_reported_as_a_conflict(self):
+        node = ("127.0.0.1", self.nodes[0].admin_port)
+        relay = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        relay.settimeout(60)
+        servers = f"127.0.0.1:{relay.getsockname()[1]},127.0.0.1:{node[1]}"
+        first = self.written("Admin.UserPut", {"name": "unanswered", "no_password": True})
+        writer = self.enterContext(subprocess.Popen(
+            [CTL, "--server", servers, "user", "set-groups", "unanswered", "late", "--if-revision",
+             str(first)], stderr=subprocess.PIPE, text=True))
+        with relay.accept()[0] as near, socket.create_connection(node) as far:
+            asked = b""
+            while b"unanswered" not in asked:
+                source = select.select([near, far], [], [], 60)[0][0]
+                piece = source.recv(65536)
+                self.assertTrue(piece)
+                (far if source is near else near).sendall(piece)
+                asked += piece if source is near else b""
+            wait_until(lambda: self.rest("GET users/unanswered").body.get("groups"), "it is stored")
+        self.assertIn("may have made this change", writer.communicate(timeout=60)[1])
+        self.assertEqual(writer.returncode, UNAVAILABLE)
+
+    def test_a_removal_that_conflicts_does_not_note_that_the_topics_are_open(self):
+        def noted():
+            return b"#acl removed" in subprocess.run(
+                [CTL, "--server", f"127.0.0.1:{self.nodes[0].admin_port}", "backup", "create",
+                 "--to", "-"], capture_output=True, check=True, timeout=60).stdout
+        first = self.written("Admin.AclPut", {"name": "last", "text": acl(1)})
+        remove = "DELETE acls/last?open&if_revision="
+        self.assertEqual((self.rest(f"{remove}{first + 1}").status, noted()), (409, False))
+        self.assertEqual((self.rest(f"{remove}{first}").status, noted()), (200, True))
+
+
+@quorate_only
+class WithoutQuorum(RevisionCase):
+    count, options = 3, {"cluster.shards": 1}
+
+    def test_a_node_does_not_say_that_what_it_lacks_is_gone(self):
+        def removals():
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                return list(pool.map(lambda kind: ctl(self.nodes[0], kind, "remove", "x")[0],
+                                     ["user", "acl"]))
+        self.assertEqual(removals(), [NOT_FOUND] * 2)
+        for node in self.nodes[1:]:
+            node.kill()
+        self.assertEqual(removals(), [UNAVAILABLE] * 2)
 
 
 @quorate_only

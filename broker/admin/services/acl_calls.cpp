@@ -214,22 +214,25 @@ grpc::Status AclCalls::reopen(const v1::RulesTrialQuestion& trial, v1::AclReply&
 
 grpc::Status AclCalls::write(const Wanted& wanted, const v1::RulesTrialQuestion& trial,
                              v1::AclReply& reply) const {
+    bool absent = false;
     const auto plan = [&](cluster::ChangeList& list) {
         for (const auto& [name, revision] : wanted.if_revisions)
             list.require(kLists, name, revision);
         for (const auto& [name, text] : wanted.lists) {
-            if (wanted.lists.size() == 1 && text.empty() &&
-                list.read().text_of(kLists, name).empty())
-                return not_found("ACL", name);
+            absent = text.empty() && list.read().text_of(kLists, name).empty();
             const auto named = wanted.tenants.find(name);
             list.put(kLists, name, text,
                      named != wanted.tenants.end() ? named->second : std::string_view());
         }
         if (trial.rights() || wanted.lists.empty()) return grpc::Status::OK;
-        return change_status(prepare_rules_change(target_, wanted.lists, trial.open(), log_));
+        return change_status(
+            prepare_rules_change(target_, wanted.lists, trial.open(), log_, wanted.if_revisions));
     };
     cluster::NewRevisions revisions;
     grpc::Status status = target_.definitions.write(trial.rights(), plan, &revisions);
+    // Only after the write, because a node that is behind or cut off may lack the list.
+    if (status.ok() && absent && wanted.lists.size() == 1)
+        return not_found("ACL", wanted.lists.begin()->first);
     for (const auto& [name, revision] : revisions) {
         if (revision != 0) (*reply.mutable_revisions())[name] = revision;
     }
