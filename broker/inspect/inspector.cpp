@@ -77,11 +77,11 @@ struct RequestRoute {
 };
 
 template <typename Request>
+concept AnsweredFromCounters = Request::kFromCounters;
+
+template <typename Request>
 constexpr RequestRoute kRequestRoute{Request::kEnvelope, Request::kField,
-                                     requires {Request::kFromCounters;
-}  // namespace
-, serve_request<Request>
-};  // namespace quorate::broker
+                                     AnsweredFromCounters<Request>, serve_request<Request>};
 
 #define QUORATE_ROUTE_REQUEST(name, ...) kRequestRoute<requests::name>,
 constexpr std::array kRequestRoutes{QUORATE_REQUESTS(QUORATE_ROUTE_REQUEST)};

@@ -26,7 +26,7 @@ class FrontEnd;
 // Thread: the shard's worker.
 [[nodiscard]] Status read_shard_queue(const cluster::ShardRunner& shard,
                                       const v1::QueueQuestion& question, v1::QueuePart& out);
-// A serialized QueuePart. Thread: one that may wait.
+// Thread: one that may wait.
 [[nodiscard]] Result<v1::QueuePart> read_memory_queue(const std::vector<FrontEnd*>& loops,
                                                       const v1::QueueQuestion& question,
                                                       std::chrono::milliseconds within);

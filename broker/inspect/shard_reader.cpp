@@ -465,7 +465,6 @@ Result<v1::RemoveMatchingReply> requests::DeleteMatching::answer(const Inspected
 }
 
 // Those of sessions that end with their connection.
-
 Result<v1::SubscriptionListReply> requests::ListLoopSubscriptions::answer(InspectedNode& node,
                                                                           const Question& request) {
     auto place = place_of(request.after());

@@ -1,7 +1,8 @@
 // Polls the seeds of a cluster's sole member for another cluster to which that member must yield.
 //
 // Thread: the main thread calls look() and start(); start() creates the thread `seed-watch`.
-// Owner: ClusterNodes. Errors: none; a silent seed is ignored. Spec: docs/membership.md.
+// Owner: ClusterNodes; it stops the links first, or the destructor waits for the seeds' answers.
+// Errors: none; a silent seed is ignored. Spec: docs/membership.md.
 #pragma once
 
 #include <atomic>
@@ -38,7 +39,6 @@ class SeedWatch {
           options_(std::move(options)),
           self_(std::move(self)),
           own_(std::move(own)) {}
-    // Stop the links first, or the destructor waits for the seeds' answers.
 
     // Asks every seed once, and returns the highest rival. With `patient`, it waits for slow DNS.
     [[nodiscard]] std::optional<Rival> look(bool patient);

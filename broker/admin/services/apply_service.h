@@ -9,7 +9,7 @@
 
 namespace quorate::broker {
 
-// The first two outlive it.
+// `target` outlives it.
 [[nodiscard]] AdminService make_apply_service(const AdminTarget& target, const Log& log);
 
 }  // namespace quorate::broker

@@ -12,7 +12,7 @@
 
 namespace quorate::broker {
 
-// All three outlive it.
+// Both outlive it.
 [[nodiscard]] AdminService make_shard_service(const AdminTarget& target, TailLimit& tails);
 
 }  // namespace quorate::broker
