@@ -167,7 +167,7 @@ class Site(Quorate):
         self.leave_sessions(
             [("slow", "user-0", "backlog"), ("slow-member", "user-0", "$share/slow/backlog"),
              ("reader", "user-0", "recorded/#"), ("stored", "member-0", "command")] +
-            [(f"member-{n}", "user-0", f"$share/group-{n}/work/{n}")
+            [(f"member-{n}", "user-0", f"$share/group-{n}/jobs/{n}")
              for n in self.each("shared groups")] +
             [(f"spare-{kind}-{n}", "user-0", "spare/queued")
              for kind in ("session", "away", "queue") for n in spares])
