@@ -176,7 +176,7 @@ class Site(Quorate):
                      [f"recorded/{n % (self.size['recorded'] // 2)}"
                       for n in self.each("recorded")] +
                      [f"devices/{n}/command" for n in self.each("sessions")[::10]] * 3 +
-                     [f"work/{n}" for n in self.each("shared groups")] +
+                     [f"jobs/{n}" for n in self.each("shared groups")] +
                      [f"jobs/{n}" for n in self.each("declared queues")[1:]] +
                      [f"$delayed/86400/later/{n}" for n in self.each("delayed")] +
                      [f"$delayed/86400/spare/{n}" for n in spares])
