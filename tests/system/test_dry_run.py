@@ -57,6 +57,11 @@ class DryRun(DryRunCase, unittest.TestCase):
         self.refused(code, cause, command, given)
         self.refused(code, cause, "apply --owner git", files)
 
+    def test_a_switch_may_be_spelt_with_capitals(self):
+        self.prepare(USERS).start()
+        files = {"t.yaml": "tenants: [{name: a, open: True}, {name: b, open: FALSE}]"}
+        self.assertEqual(self.apply(files, "--dry-run").count("+ open: true\n"), 1)
+
     def test_what_is_invalid_or_too_large(self):
         self.start()
         groups = ",".join(f"g{number}" for number in range(65))

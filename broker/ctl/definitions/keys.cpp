@@ -6,6 +6,8 @@
 #include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
 
+#include "proto/base/ascii.h"
+
 namespace quorate::ctl {
 namespace {
 
@@ -42,7 +44,8 @@ std::string value_of_key(const Key& key, const Message& entry) {
 
 const ValueType kTextValue{"TEXT", "a single value; put a filter that begins with # in quotes",
                            [](std::string_view) { return std::optional<uint64_t>(0); }};
-const ValueType kSwitchValue{"", "true or false", [](std::string_view text) {
+const ValueType kSwitchValue{"", "true or false", [](std::string_view given) {
+                                 const std::string text = lower_case(given);
                                  return text == "true" || text == "false"
                                             ? std::optional<uint64_t>(text == "true")
                                             : std::nullopt;
