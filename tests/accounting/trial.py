@@ -14,6 +14,7 @@ from lib.workload import bystanders, databases, receivers
 from lib.workload.checker import Checker, forbidden_drops
 from lib.workload.churn import add_churn
 from lib.workload.driver import Workload
+from lib.workload.editors import Editors
 from lib.workload.gateway import Operator
 from lib.workload.overflow import Clerk
 from lib.workload.presence import PresenceCheck
@@ -38,7 +39,8 @@ class Trial(Workload):
         super().__init__(Deployment(plan), patience)
         self.plan, self.presence = plan, PresenceCheck(self.site)
         self.operators = [Operator(plan.operator, self.site)] if plan.operator else []
-        self.foremen = [Foreman(plan.foreman, self.site)] if plan.foreman else []
+        self.foremen = [kind(plan.foreman, self.site) for kind in (Foreman, Editors)
+                        if plan.foreman]
         self.foremen += [Clerk(plan.clerk, self.site)] if plan.clerk else []
         self.churners = []
         self.in_parts = None  # messages in the parts of the spread group, before the events

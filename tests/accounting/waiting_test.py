@@ -4,6 +4,7 @@ import collections
 import unittest
 
 from lib.workload.checker import forbidden_drops
+from lib.workload.editors import edit_problems
 from lib.workload.overflow import overflow_problems
 from lib.workload.waiting import Sent, waiting_problems
 
@@ -24,6 +25,15 @@ class Waiting(unittest.TestCase):
                 (DONE, ARRIVED + [(8, 1.9, None)], "8 is early")):
             found, = waiting_problems(SENT, done, arrived)
             self.assertIn(finding, found)
+
+
+class Edits(unittest.TestCase):
+    def test_a_write_without_an_answer_may_have_happened(self):
+        self.assertEqual(edit_problems([(1, 2), (5, 4)], 6), [])
+
+    def test_two_winners_and_a_lost_write_are_found(self):
+        self.assertEqual(edit_problems([(1, 2), (1, 3)], 2),
+                         ["2 writes succeeded on revision 1", "the write of 3 is lost"])
 
 
 class Overflow(unittest.TestCase):
