@@ -74,7 +74,14 @@ void UsageSums::read_tenant(const mqtt::TenantRecord& tenant, TenantUsage& usage
     due_.insert(tenant.name);
     // A rate falls without any event.
     if (entry.use.publish_rate > 0 || entry.use.waits) again_.insert(tenant.name);
+    const int64_t taken = std::max<int64_t>(now.retained - before.reading.retained, 0);
+    const int64_t taken_bytes =
+        std::max<int64_t>(now.retained_bytes - before.reading.retained_bytes, 0);
+    if (taken > 0 || taken_bytes > 0) again_.insert(tenant.name);
     offer(tenant.name, now, std::move(entry));
+    Own& own = own_.at(tenant.name);
+    own.retained.taken_lately = taken;
+    own.retained_bytes.taken_lately = taken_bytes;
 }
 
 void UsageSums::drop_tenant(const std::string& name) {
@@ -156,7 +163,7 @@ std::size_t UsageSums::settle(bool complete) {
 }
 
 void UsageSums::settle_tenant(const mqtt::TenantRecord& tenant) {
-    const Own& own = own_.at(tenant.name);
+    Own& own = own_.at(tenant.name);
     UsageTotals total;
     TenantUsage::Elsewhere elsewhere;
     std::vector<RateDemand> demands;
@@ -182,9 +189,10 @@ void UsageSums::settle_tenant(const mqtt::TenantRecord& tenant) {
     total.published_here = own.reading.published;
     total.refused_here = own.reading.refused;
     elsewhere.sessions = total.amounts.sessions - held.sessions;
-    elsewhere.retained = static_cast<int64_t>(total.amounts.retained) - own.reading.retained;
-    elsewhere.retained_bytes =
-        static_cast<int64_t>(total.amounts.retained_bytes) - own.reading.retained_bytes;
+    elsewhere.retained =
+        own.retained.settle(static_cast<int64_t>(total.amounts.retained) - own.reading.retained);
+    elsewhere.retained_bytes = own.retained_bytes.settle(
+        static_cast<int64_t>(total.amounts.retained_bytes) - own.reading.retained_bytes);
     if (tenant.quotas.publish_rate != 0)
         elsewhere.rate_share = rate_share(tenant.quotas.publish_rate, demands);
     const std::shared_ptr<TenantUsage> usage = table_.of(tenant.name);

@@ -5,6 +5,7 @@
 // entry for each tenant and node.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -54,10 +55,23 @@ class UsageSums {
     std::size_t settle(bool complete);
 
   private:
+    // What is added to a counter of retained messages that this node has taken.
+    struct RetainedOffset {
+        int64_t value = 0;
+        int64_t taken_lately = 0;  // between the last two readings
+
+        // A message that was taken lately may not be stored yet, and so be missing from `counted`.
+        // The offset therefore falls only as far as such messages cannot explain.
+        int64_t settle(int64_t counted) {
+            return value = std::clamp(value, counted, counted + taken_lately);
+        }
+    };
     struct Own {
         TenantUsage::Reading reading{};
         UsagePart::Entry entry{};
         uint64_t version = 0;  // of its last change
+        RetainedOffset retained{};
+        RetainedOffset retained_bytes{};
     };
 
     void read_tenant(const mqtt::TenantRecord& tenant, TenantUsage& usage, double seconds);

@@ -139,6 +139,23 @@ TEST_CASE("The sums follow what another node holds, of this release or the last"
     }
 }
 
+TEST_CASE("A retained message counts in a round that comes before it is stored", "[G17]") {
+    UsageScene scene;
+    scene.tenants.put({"t7", "t7/", {.retained = 2}});
+    scene.follow();
+    const std::shared_ptr<TenantUsage> usage = scene.here.table.of("t7");
+    REQUIRE(usage->may_retain(1, std::nullopt));
+    usage->stored_changed({.retained = 1, .retained_bytes = 1}, 1, 1);
+    scene.round();
+    REQUIRE(usage->may_retain(1, std::nullopt));
+    scene.round();
+    CHECK(usage->retained_obstacle(1) != nullptr);
+    const bool stored = GENERATE(false, true);
+    if (stored) usage->stored_changed({.retained = 1, .retained_bytes = 1}, 1, 1);
+    scene.round();
+    CHECK((usage->retained_obstacle(1) != nullptr) == stored);
+}
+
 TEST_CASE("A shard is told which prefixes have changed, or to count all", "[tenants]") {
     UsageScene scene;
     UsageTable& table = scene.here.table;
