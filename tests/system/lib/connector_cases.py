@@ -90,8 +90,9 @@ class Mechanism:
         self.addCleanup(self.remove_all)
         done = subprocess.run([*self.nodes[0].ctl_command(), "connector", "put"], input=text,
                               capture_output=True, text=True, timeout=120, check=False)
-        self.assertEqual((done.returncode, done.stdout.split()[3:]),
-                         (OK, ["alarms", "created", "1"]), done.stderr)
+        self.assertEqual(done.returncode, OK, done.stderr)
+        self.assertEqual(done.stdout.split()[3:],
+                         ["alarms", "created", str(self.status()["revision"])])
         client = self.client(node=self.nodes[-1])
         for degrees in 20, 90, 80, 81:
             client.publish("plant/7/state", json.dumps({"t": degrees}).encode(), 1)
@@ -184,6 +185,7 @@ class Mechanism:
 
     def test_a_paused_connector_queues_and_a_new_definition_keeps_both_pause_and_queue(self):
         self.define()
+        first = self.status()["revision"]
         self.assertEqual(self.change("pause", self.name, "--dry-run"), ["paused"])
         self.assertEqual(self.change("pause", self.name), ["paused"])
         self.assertEqual(self.change("pause", self.name), ["unchanged"])
@@ -191,7 +193,7 @@ class Mechanism:
         self.define(**{"from": [f"{self.name}/new"]})
         self.publish([99])
         self.publish([3], topic="new")
-        self.await_status(state="paused", lag=4, revision=3)
+        self.await_status(state="paused", lag=4, revision=first + 2)
         self.assertEqual(self.hook.requests, [])
         self.assertEqual(self.change("resume", self.name), ["resumed"])
         self.await_arrived(range(4))
@@ -325,6 +327,7 @@ class Mechanism:
         sink = self.sink(http={"url": self.hook.url, "token_file": "hook.token"})
         self.reload({self.name: sink})
         self.await_subscribed(1)
+        first = self.status()["revision"]
         self.publish([0])
         for token, error in ("wrong", "hook.token"), ("right", "401"):
             wait_until(lambda error=error: error in self.status()["last_error"], self.status)
@@ -336,10 +339,10 @@ class Mechanism:
         self.assertEqual((code, "configuration file" in err), (USAGE, True), err)
         self.assertRegex(self.reload({self.name: {**sink, "qos0": "keep"}}, FAILURE),
                          r"quorate\.yaml:\d+: .*qos0")
-        self.await_status(state="running", revision=1)
+        self.await_status(state="running", revision=first)
 
         self.reload({})
-        self.await_subscribed(2)
+        self.await_subscribed(first + 1)
         self.publish([1])
         self.await_status(state="withdrawn", lag=1)
         self.run_ctl("connector", "resume", self.name, code=CONFLICT)
@@ -347,7 +350,7 @@ class Mechanism:
         self.await_arrived(range(2))
         self.assertIn("creates it again", self.ctl("remove", self.name, "--yes")[2])
         self.reload({self.name: sink})
-        self.await_subscribed(1)
+        self.await_subscribed(first + 3)
 
     def test_a_backup_holds_the_definition_and_the_queue(self):
         self.define()
