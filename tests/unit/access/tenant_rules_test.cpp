@@ -203,7 +203,7 @@ TEST_CASE("A tombstone owns its names, and is no tenant", "[tenants]") {
     const Tenant* const tombstone = &*table.tombstones().begin();
     CHECK(table.find("acme") == nullptr);
     CHECK(table.all().size() == 1);
-    CHECK(table.find("bolt") == table.all().data());
+    CHECK(table.find("bolt") == &*table.all().begin());
     CHECK(table.owner_of("t/a/x") == tombstone);
     CHECK(table.owner_of("$tenant/acme/$events/online/pump") == tombstone);
     CHECK(table.of_share_name("$tenant:acme:workers") == tombstone);
