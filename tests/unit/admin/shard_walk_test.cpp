@@ -132,7 +132,8 @@ TEST_CASE("pages keep their limit when later shards hold more than the first", "
         ListedShards shards;
         for (uint32_t shard = 40; shard < ListedShards::kShards; shard += 3)
             shards.sessions[shard] = shard;
-        CHECK(shards.list_all(limit) <= shards.listed.size() / limit + 1);
+        const auto pages = shards.list_all(limit);
+        CHECK(pages <= shards.listed.size() / limit + 1);
     }
 }
 
