@@ -94,7 +94,7 @@ TEST_CASE("A replica's usage is what a fresh load finds, and goes with it", "[G1
             harness.now = ClusterTime(harness.now.value() + random.below(500));
             commands.aim_at(harness.state().sessions(SessionId(), 100));
             harness.apply_bytes(commands.next(), false);
-            REQUIRE(broken_invariant(harness.state()) == "");
+            REQUIRE(broken_invariant(harness.state()).empty());
             const StoredUsage counted = tracker.of("acme").held;
             seen.add(counted);
             if (step % 40 != 0) continue;
