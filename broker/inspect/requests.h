@@ -12,6 +12,8 @@
 
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.pb.h>
+#include <quorate/v1/queues.pb.h>
+#include <quorate/v1/upkeep.pb.h>
 
 #include "cluster/runtime/node_request.h"
 
