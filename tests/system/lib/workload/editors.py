@@ -56,18 +56,19 @@ class Editor(Actor):
 class Editors:
     def __init__(self, spec, site):
         self.site, self.accepted = site, []
-        self.editors = [Editor(dataclasses.replace(spec, name=f"editor{at}", node=at), site, at,
-                               self.accepted) for at in (1, 2)]
+        self.editors = [Editor(dataclasses.replace(spec, name=f"editor{at}",
+                                                   node=1 + at % len(site.serving())),
+                               site, at, self.accepted) for at in (1, 2)]
 
     def begin(self, workload):
-        self.site.ctl(self.site.node(1), "queue", "create", QUEUE, "edited/#", "--max-age", "1s")
+        self.site.ctl(self.editors[0].node, "queue", "create", QUEUE, "edited/#", "--max-age", "1s")
         workload.add(*self.editors)
 
     def findings(self, patience):
         def problems():
             if any(each.is_alive() for each in self.editors):
                 return ["no write succeeded, or one does not end"]
-            read = read_queue(self.site.node(1))
+            read = read_queue(self.site.serving()[0])
             return edit_problems(self.accepted, read[1]) if read else ["the queue cannot be read"]
         with contextlib.suppress(NotInTime):
             wait_until(lambda: not problems(), "the last write is stored", patience)
