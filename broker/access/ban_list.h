@@ -39,7 +39,7 @@ class BanList {
     // Empty names are nobody's.
     [[nodiscard]] bool holds(std::string_view user, std::string_view client_id,
                              const PeerAddress& address, Time now) const;
-    // Of a parsed list.
+    // Counts the bans of a parsed list.
     [[nodiscard]] std::size_t size() const;
     // Lines that are ambiguous, and bans that have ended, as "FILE:LINE: cause; remedy".
     [[nodiscard]] std::vector<std::string> warnings(Time now) const;

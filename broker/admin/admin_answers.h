@@ -47,9 +47,9 @@ void fill(const cluster::GroupSummary& from, bool stale, v1::Group& to);
 [[nodiscard]] const cluster::NodeSummary* find_node(const cluster::ClusterSummary& summary,
                                                     const std::string& text);
 
-// Of a change of a definition: see cluster::refusal_in().
+// Returns the status for a change of a definition; see cluster::refusal_in().
 [[nodiscard]] grpc::Status change_status(const Status& made);
-// Of a change of a ban or a token.
+// Returns the status for a change of a ban or a token.
 [[nodiscard]] grpc::Status change_status(const char* kind, const std::string& name,
                                          const Result<cluster::MetaCode>& code);
 

@@ -44,7 +44,7 @@ struct StartBroker {
     bool resume_connectors = false;
     // Of --keep-tokens: the admin tokens that were issued before a restore stay valid.
     bool keep_tokens = false;
-    // Of --check-restore: a restore only reports what it would refuse.
+    // With --check-restore, a restore only reports what it would refuse.
     bool check_restore = false;
 
     [[nodiscard]] bool serves() const {

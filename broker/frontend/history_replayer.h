@@ -81,7 +81,7 @@ class HistoryReplayer {
     void on_room(const Client& client);
     // Must be called after the options have changed.
     void reconfigure();
-    // Of each new subscription of a clean session that is no history's.
+    // Call it for each new subscription of a clean session that does not read a history.
     void note_ordinary(const Client& client, std::string_view filter) {
         if (!history_name_of(filter).empty()) early_slots_.insert(client.slot());
     }

@@ -17,7 +17,7 @@
 namespace quorate::broker {
 namespace {
 
-// Whose session is away has no loop; its shard says what there is.
+// An offline client is on no loop, so its shard's view describes it.
 void fill(const cluster::SessionLook& look, v1::Client& out) {
     const cluster::SessionView& session = look.session;
     out.set_client_id(session.client_id);

@@ -31,7 +31,7 @@ class UsageTable final : public cluster::UsageTracker {
     [[nodiscard]] std::vector<std::string> take_changed();
     // Drops the entry of a tenant that does not exist. False: something still counts in it.
     [[nodiscard]] bool forget(std::string_view tenant);
-    // Of shards, on this node.
+    // Counts the shards that have a replica on this node.
     [[nodiscard]] uint32_t replicas() const { return static_cast<uint32_t>(replicas_.load()); }
 
     [[nodiscard]] std::shared_ptr<cluster::UsageSink> sink_of(std::string_view tenant) override {

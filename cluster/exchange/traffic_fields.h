@@ -142,8 +142,8 @@ inline constexpr auto kFields<BacklogNotice> = [](auto& io, auto& c) { io(c.conn
 template <>
 inline constexpr auto kFields<RetainedCursor> = [](auto& io, auto& c) { io(c.shard, c.after); };
 
-// Who asks is named, because a query of a durable session goes on from the worker of its shard to
-// that of the topics, which answers the loop. Node 0: a loop of the sender.
+// The query names its sender, because that of a durable session passes from the session's worker to
+// the topic's, which answers the loop. Node 0 means a loop of the sending node.
 template <>
 inline constexpr auto kFields<RetainedQuery> = [](auto& io, auto& c) {
     using Kind = RetainedQuery::Kind;

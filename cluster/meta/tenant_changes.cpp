@@ -28,7 +28,7 @@ MetaRefusal check_prefix(const mqtt::TenantRecord& tenant, const UserTable& afte
     return {};
 }
 
-// Of two tenants with the same prefix the table finds only one, so the other has to be searched.
+// The table finds only one of two tenants with the same prefix, so the other has to be searched.
 MetaRefusal check_distinct_prefixes(const UserTable& after) {
     const auto tenants = after.tenants();
     if (tenants == nullptr || tenants->has_distinct_prefixes()) return {};

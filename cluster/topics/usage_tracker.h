@@ -73,7 +73,7 @@ struct TopicRange {
     return {{level, level + '\0'}, {level + '/', level + '0'}, {root + '/', root + '0'}};
 }
 
-// Who owns which topics, as of one version of the tenants.
+// Says which tenant owns which topics, as of one version of the tenants.
 struct TenantPrefixes {
     // Returns an empty name for a topic of no tenant, or of a removed one.
     using OwnerOf = std::function<std::string_view(std::string_view topic)>;

@@ -25,7 +25,7 @@ struct TenantFlags {
     bool delete_data = false;
 };
 
-// Of TenantQuotas or TenantUsage, whose fields have the same names.
+// `amounts` is a TenantQuotas or a TenantUsage, whose fields have the same names.
 uint64_t amount_in(const google::protobuf::Message& amounts, const std::string& name) {
     const auto* field = amounts.GetDescriptor()->FindFieldByName(name);
     if (field->type() != google::protobuf::FieldDescriptor::TYPE_DOUBLE)

@@ -8,7 +8,7 @@
 namespace quorate::ctl {
 
 [[nodiscard]] std::span<const Key> tenant_keys();
-// Of the lines that a tenant has in a diff.
+// `lines` are those that a tenant has in a diff.
 [[nodiscard]] inline bool shows_open(const std::string& lines) {
     return lines.contains("\nopen: true\n");
 }
