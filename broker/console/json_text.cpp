@@ -59,14 +59,13 @@ std::vector<std::string_view> json_parts(std::string_view text) {
     std::vector<std::string_view> parts;
     std::size_t begin = 1;
     int depth = 0;
-    bool quoted = false;
+    const char* const bytes = text.data();
     for (std::size_t at = 0; at < text.size(); ++at) {
-        const char c = text[at];
-        if (quoted) {
-            if (c == '\\') ++at;
-            quoted = c != '"';
-        } else if (c == '"') {
-            quoted = true;
+        const char c = bytes[at];
+        if (c == '"') {
+            for (++at; at < text.size() && bytes[at] != '"'; ++at) {
+                if (bytes[at] == '\\') ++at;
+            }
         } else if (c == '{' || c == '[') {
             ++depth;
         } else if (c == '}' || c == ']' ? --depth == 0 : depth == 1 && (c == ',' || c == ':')) {

@@ -185,9 +185,13 @@ ListPage page_of(const RestView& view, const std::vector<std::string>& replies) 
     ListPage page;
     for (const std::string& text : replies) {
         const std::vector<std::string_view> reply = json_parts(text);
-        const std::vector<std::string_view> items =
-            json_parts(json_member(reply, view.route->items));
-        page.items.insert(page.items.end(), items.begin(), items.end());
+        const std::string_view items = json_member(reply, view.route->items);
+        if (!view.route->key.empty()) {
+            page.items.append_range(json_parts(items));
+        } else if (items.size() > 2) {
+            // Nothing is cut, so the items stay one run of text without their brackets.
+            page.items.push_back(items.substr(1, items.size() - 2));
+        }
         page.next = string_member(reply, "next");
         const std::string_view missing = json_member(reply, "missing");
         if (missing.empty()) continue;

@@ -64,7 +64,7 @@ bool ClientReader::is_wanted(const Client& client, const v1::ClientFilter& only)
 }
 
 uint32_t ClientReader::walk(std::optional<std::string_view> client_id, uint32_t from,
-                            const std::function<bool(Client&)>& visit) {
+                            const std::function<bool(Client&)>& visit, uint32_t slots_max) {
     const auto fitting = [&](uint32_t slot) {
         Client* client = connected(slot);
         return client != nullptr && (!client_id || client->client_id() == *client_id) ? client
@@ -83,7 +83,7 @@ uint32_t ClientReader::walk(std::optional<std::string_view> client_id, uint32_t 
         }
         return 0;
     }
-    for (const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn); more && from < end;
+    for (const uint32_t end = std::min(front_end_.slots(), from + slots_max); more && from < end;
          ++from) {
         if (Client* client = fitting(from)) more = visit(*client);
     }
@@ -121,15 +121,27 @@ uint32_t ClientReader::disconnect(std::string_view client_id, uint32_t from, v1:
 }
 
 uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
+                                  const std::function<bool(std::string_view)>& wanted,
                                   const std::function<bool(uint32_t, v1::Client&)>& visit) {
-    return walk(only_fit(only.client_id()), from, [&](const Client& client) {
-        if (client.session.durable || !is_wanted(client, only)) return true;
+    constexpr uint32_t kFiltersATurn = kSlotsATurn * kFiltersPerClient;
+    std::size_t work = 0;
+    const auto look_at = [&](const Client& client) {
+        if (client.session.durable) return true;
+        work += client.subscriptions.filters.size() + client.memberships().size();
+        if (!client.replay.reads_history &&
+            std::ranges::none_of(client.subscriptions.filters, std::cref(wanted)) &&
+            std::ranges::none_of(client.memberships(), std::cref(wanted),
+                                 &Client::SharedMembership::filter))
+            return work < kFiltersATurn;
+        work += kFiltersPerClient;
+        if (!is_wanted(client, only)) return work < kFiltersATurn;
         v1::Client found;
         found.set_client_id(std::string(client.channel().client_id()));
         add_subscriptions(client, found);
         add_history_subscriptions(front_end_, client, found);
-        return visit(client.slot(), found);
-    });
+        return visit(client.slot(), found) && work < kFiltersATurn;
+    };
+    return walk(only_fit(only.client_id()), from, look_at, kFiltersATurn);
 }
 
 void ClientReader::fill(const Client& client, v1::Client& out) const {

@@ -34,16 +34,18 @@ class ClientReader {
     // Visits the connected clients, or those with `client_id`, from slot `from` on until `visit`
     // answers false. Answers the slot to go on with, 0 after the last.
     [[nodiscard]] uint32_t walk(std::optional<std::string_view> client_id, uint32_t from,
-                                const std::function<bool(Client&)>& visit);
+                                const std::function<bool(Client&)>& visit,
+                                uint32_t slots_max = kSlotsATurn);
     // Adds those that fit from slot `from` on; answers the slot to go on with, 0 after the last.
     [[nodiscard]] uint32_t read(const v1::ClientPageQuestion& question, uint32_t from,
                                 v1::ClientPage& out);
     // Ends the connections of the client among the slots from `from` on; answers as read().
     [[nodiscard]] uint32_t disconnect(std::string_view client_id, uint32_t from,
                                       v1::ClientPage& out);
-    // Those that fit and are not durable, each with its slot and its subscriptions, until `visit`
-    // answers false; answers as read().
+    // Visits those that fit, are not durable and have a filter that is `wanted`, each with its slot
+    // and its subscriptions, until `visit` answers false. Answers as read().
     [[nodiscard]] uint32_t subscribed(const v1::ClientFilter& only, uint32_t from,
+                                      const std::function<bool(std::string_view)>& wanted,
                                       const std::function<bool(uint32_t, v1::Client&)>& visit);
     // Clients of this loop that get the topic's messages and are not durable.
     void subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out);
@@ -57,6 +59,8 @@ class ClientReader {
   private:
     // The index also lists all who are logging in. With more of them, a scan in slices is fairer.
     static constexpr std::size_t kIndexedSlotsMax = 4096;
+    // To describe a client takes about as long as to look at so many filters.
+    static constexpr uint32_t kFiltersPerClient = 16;
 
     [[nodiscard]] bool is_wanted(const Client& client, const v1::ClientFilter& only) const;
 

@@ -329,8 +329,9 @@ Result<v1::SubscriptionListReply> loop_subscriptions(const InspectedNode& node,
                 client.set_node(self.value());
                 return page.add(at << 32U | slot, std::move(client));
             };
-            const uint32_t slot =
-                ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
+            const uint32_t slot = ClientReader(loop, {}).subscribed(
+                only, static_cast<uint32_t>(from.number),
+                std::bind_front(&SubscriptionPage::matches, &page), add);
             if (out.next().empty() && (slot != 0 || !last)) {
                 out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
             }

@@ -114,6 +114,10 @@ class OneNode(LoginCase):
         for number in range(64):
             (folder / f"{number}.yaml").write_text(rules({"allow": "all", "topic": "n"}), "utf-8")
         self.assertRegex(ctl(self.nodes[-1], "apply", "-f", str(folder))[2],
+                         r"\.yaml:1: there are more than the cluster's limit of 64 ACL lists")
+        # The files fit now, but not together with the stored list.
+        (folder / "acme.yaml").unlink()
+        self.assertRegex(ctl(self.nodes[-1], "apply", "-f", str(folder))[2],
                          "its limit of 64 ACL lists; merge or remove some")
 
 
