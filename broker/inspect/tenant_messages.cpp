@@ -12,6 +12,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr uint32_t kSearchedEntries = 1024;
+constexpr uint32_t kPassedEntries = 32'768;
 constexpr uint64_t kSearchedBytes = 4U << 20U;
 constexpr uint32_t kSearchedSessions = 256;
 constexpr std::size_t kSearchDeletionsMax = 500;
@@ -46,6 +47,23 @@ std::vector<SessionId> page_of_sessions(const cluster::ShardRunner& shard, Sessi
 
 }  // namespace
 
+TenantMessageSearch::TenantMessageSearch(const TenantTable& tenants,
+                                         const v1::TenantSweepQuestion& question,
+                                         v1::TenantSweepQuestion::Place& place,
+                                         v1::TenantSweepPart& part)
+    : tenants_(tenants),
+      question_(question),
+      place_(place),
+      part_(part),
+      passes_([this](cluster::PrefixHash hash) {
+          return !prefixes_.may_cover(hash) && page_passed_++ < kPassedEntries;
+      }) {
+    for (const Tenant& each : tenants.all()) {
+        prefixes_.add(each.record.prefix);
+        prefixes_.add(mqtt::tenant_root(each.name()));
+    }
+}
+
 bool TenantMessageSearch::done() const {
     const SearchedStore end = question_.leaving() ? SearchedStore::End : SearchedStore::Outbox;
     return place_.store() >= std::to_underlying(end);
@@ -56,10 +74,21 @@ bool TenantMessageSearch::has_batch() const {
 }
 
 bool TenantMessageSearch::has_room() const {
-    return page_entries_ < kSearchedEntries && page_bytes_ < kSearchedBytes && !has_batch();
+    return page_entries_ < kSearchedEntries && page_bytes_ < kSearchedBytes &&
+           page_passed_ < kPassedEntries && !has_batch();
+}
+
+Status TenantMessageSearch::pass_and_read(const std::function<void()>& pass,
+                                          const std::function<Status()>& read) {
+    for (pass(); has_room(); pass()) {
+        ruled_out_ = false;
+        if (Status done = read(); !done.ok() || !ruled_out_) return done;
+    }
+    return {};
 }
 
 Status TenantMessageSearch::read_page(const cluster::ShardRunner& shard) {
+    page_passed_ = 0;
     page_entries_ = 0;
     page_bytes_ = 0;
     while (!done()) {
@@ -78,7 +107,7 @@ Status TenantMessageSearch::read_page(const cluster::ShardRunner& shard) {
                 read = read_groups(shard);
                 break;
             case SearchedStore::Receipts:
-                if (question_.search()) read = read_receipts(shard.state());
+                if (question_.search()) read_receipts(shard.state());
                 break;
             case SearchedStore::End:
                 break;
@@ -103,6 +132,7 @@ Status TenantMessageSearch::remove(const cluster::ShardLook& look) {
 const Tenant* TenantMessageSearch::look_at(const mqtt::MessageView& message) {
     ++page_entries_;
     page_bytes_ += message.payload.size();
+    ruled_out_ = !prefixes_.may_cover(cluster::prefix_hash(message));
     return owner_of_message(tenants_, message);
 }
 
@@ -148,17 +178,22 @@ void TenantMessageSearch::note_grant(const cluster::SessionGrant& grant,
 }
 
 Status TenantMessageSearch::read_delayed(const cluster::ShardRunner& shard) {
-    const cluster::DelayedKey after{ClusterTime(place_.holder()), cluster::BodyId(place_.number())};
-    return shard.state().read_delayed(after, shard.time(), [this](const auto& delayed) {
-        place_.set_holder(delayed.key.due.value());
-        place_.set_number(delayed.key.body.value());
+    cluster::DelayedKey after{ClusterTime(place_.holder()), cluster::BodyId(place_.number())};
+    const auto visit = [&](const cluster::DelayedView& delayed) {
+        after = delayed.key;
         if (const Tenant* const tenant = look_at(delayed.message)) {
             v1::TenantHoldings& held = holdings_of(*tenant);
             held.set_delayed(held.delayed() + 1);
             if (question_.remove()) delayed_.keys.push_back(delayed.key);
         }
-        return has_room();
-    });
+        return reads_on();
+    };
+    Status read =
+        pass_and_read([&] { after = shard.state().pass_delayed(after, passes_); },
+                      [&] { return shard.state().read_delayed(after, shard.time(), visit); });
+    place_.set_holder(after.due.value());
+    place_.set_number(after.body.value());
+    return read;
 }
 
 // A will or a QoS 2 message could be retained after the last look at its topic, so a removal waits
@@ -233,15 +268,18 @@ Status TenantMessageSearch::read_letters(const cluster::ShardState& state,
     if (session.dead_letters.messages == 0) return {};
     cluster::TakeDeadLetters purge{session.id, cluster::DeadLetterFate::Purge,
                                    session.dead_letters.next};
-    Status read = state.read_dead_letters(session.id, place_.number() + 1, [&](const auto& letter) {
+    const auto visit = [&](const cluster::DeadLetterView& letter) {
         place_.set_number(letter.number);
         if (const Tenant* const tenant = look_at(letter.message)) {
             v1::TenantHoldings& held = holdings_of(*tenant);
             held.set_dead_letters(held.dead_letters() + 1);
             purge.numbers.push_back(letter.number);
         }
-        return has_room();
-    });
+        return reads_on();
+    };
+    Status read = pass_and_read(
+        [&] { place_.set_number(state.pass_dead_letters(session.id, place_.number(), passes_)); },
+        [&] { return state.read_dead_letters(session.id, place_.number() + 1, visit); });
     // Without numbers the command would take all of them.
     if (question_.remove() && !purge.numbers.empty()) deletions_.emplace_back(std::move(purge));
     return read;
@@ -250,13 +288,20 @@ Status TenantMessageSearch::read_letters(const cluster::ShardState& state,
 Status TenantMessageSearch::read_queue(const cluster::ShardRunner& shard,
                                        const cluster::SessionView& session) {
     if (session.queued == 0) return {};
-    return shard.state().read_queue(session.id, MessageNumber(place_.number() + 1), UINT32_MAX,
-                                    UINT64_MAX, shard.time(), [&](const auto& entry) {
-                                        place_.set_number(entry.number.value());
-                                        const Tenant* const tenant = look_at(entry.message);
-                                        if (!entry.expired) note_queued(tenant, session);
-                                        return has_room();
-                                    });
+    const cluster::ShardState& state = shard.state();
+    const auto last = [this] { return MessageNumber(place_.number()); };
+    const auto visit = [&](const cluster::QueueEntryView& entry) {
+        place_.set_number(entry.number.value());
+        const Tenant* const tenant = look_at(entry.message);
+        if (!entry.expired) note_queued(tenant, session);
+        return reads_on();
+    };
+    return pass_and_read(
+        [&] { place_.set_number(state.pass_queue(session.id, last(), passes_).value()); },
+        [&] {
+            return state.read_queue(session.id, last().next(), UINT32_MAX, UINT64_MAX, shard.time(),
+                                    visit);
+        });
 }
 
 Status TenantMessageSearch::read_beside_queue(const cluster::ShardRunner& shard,
@@ -297,7 +342,7 @@ Status TenantMessageSearch::read_groups(const cluster::ShardRunner& shard) {
         const auto visit = [&](MessageNumber number, const mqtt::MessageView& message) {
             place_.set_number(number.value());
             const Tenant* const tenant = look_at(message);
-            if (tenant == nullptr) return has_room();
+            if (tenant == nullptr) return reads_on();
             v1::TenantHoldings& held = holdings_of(*tenant);
             if (letters) {
                 held.set_dead_letters(held.dead_letters() + 1);
@@ -307,28 +352,32 @@ Status TenantMessageSearch::read_groups(const cluster::ShardRunner& shard) {
             }
             if (question_.remove())
                 deletions_.emplace_back(cluster::DropDenied{groups_.emplace_back(group), number});
-            return has_room();
+            return reads_on();
         };
-        Status read = shard.state().read_group(group, MessageNumber(place_.number() + 1),
-                                               UINT32_MAX, shard.time(), visit);
+        const cluster::ShardState& state = shard.state();
+        const auto last = [this] { return MessageNumber(place_.number()); };
+        Status read = pass_and_read(
+            [&] { place_.set_number(state.pass_group(group, last(), passes_).value()); },
+            [&] {
+                return state.read_group(group, last().next(), UINT32_MAX, shard.time(), visit);
+            });
         if (!read.ok() || !has_room()) return read;
     }
     return {};
 }
 
-Status TenantMessageSearch::read_receipts(const cluster::ShardState& state) {
-    const auto visit = [&](cluster::BodyId body, const cluster::DeviceCommands::Open& command,
-                           const mqtt::MessageView& message) {
+void TenantMessageSearch::read_receipts(const cluster::ShardState& state) {
+    const auto& commands = state.device_commands().all();
+    for (auto at = commands.upper_bound(cluster::BodyId(place_.number()));
+         at != commands.end() && has_room(); ++at) {
+        const auto& [body, command] = *at;
         place_.set_number(body.value());
         ++page_entries_;
-        page_bytes_ += message.payload.size();
         const auto receipt = mqtt::decode_message(command.audience.receipt);
         const Tenant* const tenant = receipt ? tenants_.owner_of(receipt->topic) : nullptr;
         const auto target = tenant != nullptr ? state.session(command.session) : std::nullopt;
         if (target && !target->of_tenant) note_leftover(tenant, "receipt", target->client_id);
-        return has_room();
-    };
-    return state.read_device_commands(cluster::BodyId(place_.number()), visit);
+    }
 }
 
 }  // namespace quorate::broker

@@ -29,7 +29,8 @@ void DelayedMessages::insert(Entry entry, const DelayedHolder& holder) {
 void DelayedMessages::add(ClusterTime due, std::string_view flat, ShardId target,
                           const DelayedHolder& holder, storage::StateBatch& batch) {
     const DelayedKey key{due, bodies_.add_parked(flat, batch)};
-    insert({key, {}, static_cast<uint32_t>(flat.size()), target}, holder);
+    const auto shard = static_cast<uint16_t>(target.value());
+    insert({key, {}, static_cast<uint32_t>(flat.size()), shard, prefix_hash(flat)}, holder);
     batch.put_new_with(delayed_key(key).view(), [&](RecordWriter& out) {
         out.u8(kDelayedRecordVersion);
         out.id(target);
@@ -39,7 +40,7 @@ void DelayedMessages::add(ClusterTime due, std::string_view flat, ShardId target
 }
 
 void DelayedMessages::take(Entry entry, storage::StateBatch& batch) {
-    bodies_.unpark(entry.key.body, entry.bytes);
+    bodies_.unpark(entry.key.body, entry.bytes, entry.prefix);
     const int64_t less = -int64_t{entry.bytes};
     usage_.add(entry.holder->first.tenant, {.queued_bytes = less, .delayed_bytes = less});
     entry.holder->second.bytes -= entry.bytes;
@@ -66,8 +67,10 @@ Status DelayedMessages::load(const storage::StateStore& store, uint32_t shards) 
         const DelayedHolder holder{std::string(in.text()), in.u64()};
         const bool sound = !at.failed() && at.rest().empty() && in.finished() &&
                            version == kDelayedRecordVersion && target.value() < shards;
+        const PrefixHash prefix = bodies_.prefix(name.body);
         const std::optional<uint32_t> bytes = sound ? bodies_.park(name.body) : std::nullopt;
-        if (bytes) insert({name, {}, *bytes, target}, holder);
+        if (bytes)
+            insert({name, {}, *bytes, static_cast<uint16_t>(target.value()), prefix}, holder);
         if (!bytes) result = corrupt_record("delayed message", key);
         return result.ok();
     };

@@ -42,7 +42,8 @@ class DelayedMessages {
         DelayedKey key;
         Holders::iterator holder;
         uint32_t bytes = 0;
-        ShardId target;  // the shard of the message's topic
+        uint16_t target = 0;  // the shard of the message's topic
+        PrefixHash prefix = PrefixHash::Any;
     };
     struct KeyOf {
         DelayedKey operator()(const Entry& entry) const { return entry.key; }

@@ -20,19 +20,32 @@ std::string body_key(BodyId id) {
 
 }  // namespace
 
+MessageStore::Body& MessageStore::insert(BodyId id, std::size_t bytes, PrefixHash prefix) {
+    static_assert(sizeof(Body) == 2 * sizeof(uint64_t));
+    constexpr std::size_t kBytesMax = (1U << 30U) - 1;
+    ASSERT(bytes <= kBytesMax, "a body is larger than any packet");
+    Body& body = bodies_[id.value()];
+    body.bytes = bytes & kBytesMax;
+    body.prefix = prefix;
+    bytes_ += bytes;
+    return body;
+}
+
 BodyId MessageStore::add(std::string_view message, storage::StateBatch& batch) {
     const BodyId id = add_parked(message, batch);
-    Body& body = bodies_[id.value()];
+    Body& body = insert(id, message.size(), prefix_hash(message));
     body.references = 1;
-    body.bytes = static_cast<uint32_t>(message.size());
-    bytes_ += body.bytes;
     cache(id, body, message);
     return id;
 }
 
-void MessageStore::unpark(BodyId id, uint32_t bytes) {
-    bodies_[id.value()] = {1, bytes, {}};
-    bytes_ += bytes;
+void MessageStore::unpark(BodyId id, uint32_t bytes, PrefixHash prefix) {
+    insert(id, bytes, prefix).references = 1;
+}
+
+PrefixHash MessageStore::prefix(BodyId id) const {
+    const auto found = bodies_.find(id.value());
+    return found == bodies_.end() ? PrefixHash::Any : found->second.prefix;
 }
 
 std::optional<uint32_t> MessageStore::park(BodyId id) {
@@ -142,9 +155,8 @@ Status MessageStore::load(const storage::StateStore& store) {
                                               result = corrupt_record("message body", key);
                                               return false;
                                           }
-                                          bodies_[id].bytes =
-                                              static_cast<uint32_t>(value.size() - 1);
-                                          bytes_ += value.size() - 1;
+                                          value.remove_prefix(1);
+                                          insert(BodyId(id), value.size(), prefix_hash(value));
                                           return true;
                                       });
     return scanned.ok() ? result : scanned;

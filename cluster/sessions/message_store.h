@@ -16,6 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/sessions/prefix_hash.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -38,7 +39,7 @@ class MessageStore {
     // A parked body is stored and can be read, but takes no memory here and is not in bytes().
     // Whoever has parked it remembers its size, and gets its one reference from unpark().
     [[nodiscard]] BodyId add_parked(std::string_view message, storage::StateBatch& batch);
-    void unpark(BodyId id, uint32_t bytes);
+    void unpark(BodyId id, uint32_t bytes, PrefixHash prefix);
     // Requires of both: the body has a reference.
     void hold(BodyId id);
     void release(BodyId id);
@@ -58,6 +59,8 @@ class MessageStore {
     [[nodiscard]] uint32_t references(BodyId id) const;
     // Its part of bytes(). Requires: the body has a reference.
     [[nodiscard]] uint32_t bytes(BodyId id) const { return bodies_.at(id.value()).bytes; }
+    // Any for a body that is parked or gone.
+    [[nodiscard]] PrefixHash prefix(BodyId id) const;
 
     // Start.
     void set_next(BodyId next) { next_ = next; }
@@ -72,11 +75,14 @@ class MessageStore {
 
   private:
     friend class ShardInvariants;
+    // Packed, since a queued message may have one. A shard never has 67 million receivers.
     struct Body {
-        uint32_t references = 0;
-        uint32_t bytes = 0;
+        uint64_t references : 26 = 0;
+        uint64_t bytes : 30 = 0;
+        PrefixHash prefix : 8 = PrefixHash::Any;
         SharedBytes cached;
     };
+    Body& insert(BodyId id, std::size_t bytes, PrefixHash prefix);
     void cache(BodyId id, Body& body, std::string_view message);
 
     uint64_t cache_bytes_max_;

@@ -48,6 +48,7 @@ struct QueuedMessage {
     uint16_t share = 0;                     // which shared subscription it came by; 0: none
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;  // of the delivery
     QueuedState state = QueuedState::Settled;
+    PrefixHash prefix = PrefixHash::Any;  // of a message in the record; a body has its own
 };
 
 [[nodiscard]] constexpr PacketId packet_id_of(MessageNumber number) {

@@ -323,8 +323,12 @@ bool SessionTable::load_entry(Session& session, uint64_t number, std::string_vie
     EntryRecord record;
     if (!session.durable || !read_entry(value, record)) return false;
     SessionQueue& queue = session.durable->queue;
-    if (record.body.value() == 0 && !mqtt::decode_message(record.message)) return false;
     QueuedMessage message;
+    if (record.body.value() == 0) {
+        const auto view = mqtt::decode_message(record.message);
+        if (!view) return false;
+        message.prefix = prefix_hash(*view);
+    }
     message.body = record.body;
     message.expires_at = record.expires_at;
     message.queued_at_s = record.queued_at_s;

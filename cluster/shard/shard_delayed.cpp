@@ -72,7 +72,7 @@ void ShardState::Impl::release_delayed(DelayedMessages::Entry due) {
     entry.delayed = true;
     entry.account = account_of(due.holder->first);
     delayed_.take(due, *batch_);
-    put_outbox({OutboxTargetKind::Topic, due.target, Incarnation()}, std::move(entry));
+    put_outbox({OutboxTargetKind::Topic, ShardId(due.target), Incarnation()}, std::move(entry));
     ++counters_.delayed_released;
 }
 

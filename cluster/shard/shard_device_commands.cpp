@@ -145,6 +145,10 @@ void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
     bodies_.release(entry.body);
 }
 
+const DeviceCommands& ShardState::device_commands() const {
+    return impl_->device_commands_;
+}
+
 Status ShardState::read_device_commands(BodyId after, const VisitDeviceCommand& visit) const {
     const auto& all = impl_->device_commands_.all();
     std::string scratch;

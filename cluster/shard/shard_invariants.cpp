@@ -198,6 +198,9 @@ class ShardInvariants {
             if (entry.body != BodyId()) {
                 found.body_bytes += entry.bytes;
                 references_.push_back(entry.body);
+            } else if (EntryRecord record; read_entry(entry.record.text(), record)) {
+                require(entry.prefix == prefix_hash(record.message),
+                        "a search would pass over a message");
             }
             if (entry.share != 0) {
                 ++found.shared;
@@ -691,7 +694,7 @@ class ShardInvariants {
             if (found == store.bodies_.end()) return fail("one that is in use is gone");
             const auto end =
                 std::find_if(at, references_.end(), [at](BodyId id) { return id != *at; });
-            require(std::cmp_equal(end - at, found->second.references),
+            require(std::cmp_equal(end - at, uint64_t{found->second.references}),
                     "the references to one are miscounted");
             bytes += found->second.bytes;
             at = end;

@@ -316,6 +316,7 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     message.bytes = bytes;
     message.share = entry.share;
     message.qos = entry.qos;
+    if (body.value() == 0) message.prefix = prefix_hash(incoming.view);
     const std::string_view record = message.record.text();
     if (body.value() != 0) bodies_.hold(body);
     const MessageNumber number = queue.push(std::move(message));

@@ -521,6 +521,17 @@ class ShardState {
     [[nodiscard]] Status read_body(
         BodyId body, const std::function<void(const mqtt::MessageView&)>& visit) const;
 
+    // These go through the messages above `after` without reading them, for as long as `passes`
+    // answers true. They return the last one that it has passed, or `after`.
+    using Passes = std::function<bool(PrefixHash)>;
+    [[nodiscard]] MessageNumber pass_queue(SessionId session, MessageNumber after,
+                                           const Passes& passes) const;
+    [[nodiscard]] MessageNumber pass_group(std::string_view name, MessageNumber after,
+                                           const Passes& passes) const;
+    [[nodiscard]] uint64_t pass_dead_letters(SessionId session, uint64_t after,
+                                             const Passes& passes) const;
+    [[nodiscard]] DelayedKey pass_delayed(DelayedKey after, const Passes& passes) const;
+
     // Dead letters.
     [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
     // By number from `from` on, until `visit` answers false.
@@ -572,6 +583,7 @@ class ShardState {
     [[nodiscard]] Status read_delayed(DelayedKey after, ClusterTime leader_now,
                                       const std::function<bool(const DelayedView&)>& visit) const;
 
+    [[nodiscard]] const DeviceCommands& device_commands() const;
     // The commands to devices that have not ended, by their bodies above `after`.
     using VisitDeviceCommand =
         std::function<bool(BodyId, const DeviceCommands::Open&, const mqtt::MessageView&)>;

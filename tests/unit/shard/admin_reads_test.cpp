@@ -70,5 +70,59 @@ TEST_CASE("The groups of a topic are found without a look at those of other topi
     }
 }
 
+TEST_CASE("A filter of prefixes covers every topic that a tenant can own") {
+    const auto covers = [](std::string_view prefix, std::string_view topic) {
+        PrefixFilter filter;
+        filter.add(prefix);
+        return filter.may_cover(prefix_hash(flat(topic, "")));
+    };
+    for (const std::string prefix : {"a/", "a/b/", "a/b/c/", "/a/", "tenants/", "tenants//",
+                                     "tenants/a/", "tenants/a/b/", "tenantsx/", "$tenant/a/"}) {
+        CAPTURE(prefix);
+        for (const char* rest : {"", "x", "x/y", "/"})
+            CHECK(covers(prefix, prefix + rest));
+        CHECK(covers(prefix, prefix.substr(0, prefix.size() - 1)));
+    }
+    CHECK_FALSE(covers("tenants/a/", "tenants/b/x"));
+    CHECK_FALSE(covers("tenants/a/", "plant/a/x"));
+    CHECK(PrefixFilter().may_cover(prefix_hash("no message")));
+}
+
+TEST_CASE("A search passes over the messages of other prefixes, also after a restart") {
+    Harness harness(ShardOptions(), 1);
+    // Both get the first half of the messages as shared bodies, and one the rest in its records.
+    for (const auto& [client, filter] : {std::pair("all", "#"), std::pair("some", "+/+/both")}) {
+        store_session(harness, client);
+        const SessionView view = harness.state().session(client).value();
+        harness.apply(harness.header(),
+                      Subscribe{view.id, view.epoch, {{filter, mqtt::QoS::AtLeastOnce}}});
+    }
+    harness.apply(harness.header(), DeclareQueue{"q/#", QueueSettings{.limits = {999, 1 << 20}}});
+    for (int at = 1; at <= 40; ++at) {
+        const std::string message = flat(
+            std::string(at % 10 == 7 ? "tenants/a/" : "tenants/b/") + (at <= 20 ? "both" : "x"),
+            std::string(200, 'p'));
+        harness.apply(harness.header(), Enqueue{message, {}, {}});
+        harness.apply(harness.header(), EnqueueGroup{"q/#", message, {}});
+        harness.apply(harness.header(), Delay{message, static_cast<uint32_t>(100 + at)});
+    }
+    PrefixFilter filter;
+    filter.add("tenants/a/");
+    int passed = 0;
+    const auto passes = [&](PrefixHash hash) { return !filter.may_cover(hash) && ++passed > 0; };
+    for (int loads = 0; loads < 2; ++loads) {
+        const ShardState& state = harness.state();
+        const SessionId all = state.session("all").value().id;
+        for (const auto& [after, last] : {std::pair(0U, 6U), {7, 16}, {17, 26}, {37, 40}}) {
+            CHECK(state.pass_queue(all, MessageNumber(after), passes) == MessageNumber(last));
+            CHECK(state.pass_group("q/#", MessageNumber(after), passes) == MessageNumber(last));
+        }
+        passed = 0;
+        CHECK(state.pass_delayed({}, passes) != DelayedKey());
+        CHECK(passed == 6);
+        harness.restart();
+    }
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
