@@ -415,7 +415,8 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     builder.SetSyncServerOption(grpc::ServerBuilder::MIN_POLLERS, 1);
-    builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 1);
+    // With one, gRPC would start and end a thread for every call.
+    builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 2);
     grpc::ResourceQuota quota("admin");
     quota.SetMaxThreads(kThreads + options.console.threads);
     builder.SetResourceQuota(quota);

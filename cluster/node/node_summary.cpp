@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "cluster/control/planner.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
@@ -46,29 +45,6 @@ GroupSummary summary_of(GroupId id, const MetaGroup& group, NodeId leader) {
             group.version};
 }
 
-// Groups at rest that the next plan moves: between two rounds of moves no target says so.
-uint32_t about_to_move(const MetaState& meta) {
-    Planner planner;
-    std::vector<MetaCommandBody> commands = planner.plan(meta, {});
-    // A newcomer without a zone gets its share later. Other moves that wait for zones are left out,
-    // or each step of a rolling restart that sets them would have to wait too.
-    const bool newcomer = std::ranges::any_of(meta.nodes(), [&meta](const auto& each) {
-        const auto& [id, node] = each;
-        return node.zone.empty() && node.up() && node.state == NodeState::Active &&
-               replicas_on(meta, id) <= 2;  // `meta` and `wildcards`
-    });
-    if (newcomer) commands = planner.plan(meta, PlannerOptions().zones_within);
-    uint32_t count = 0;
-    for (const MetaCommandBody& command : commands) {
-        const auto* place = std::get_if<PlaceGroup>(&command);
-        if (place == nullptr) continue;
-        const MetaGroup& group = *meta.group(place->group);
-        if (group.settled() && !std::ranges::is_permutation(place->voters, nodes_of(group.voters)))
-            ++count;
-    }
-    return count;
-}
-
 }  // namespace
 
 MetaCommandBody command_of(const NodeOrder& order) {
@@ -101,7 +77,6 @@ ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(Group
     out.shards = meta.cluster().layout.shards;
     out.replication_factor = meta.cluster().replication_factor;
     out.feature_level = meta.cluster().feature_level;
-    out.moving = about_to_move(meta);
     std::set<NodeId> running;
     for (const auto& [id, node] : meta.nodes()) {
         if (node.up() && (!reaches || reaches(id, node.running))) running.insert(id);

@@ -99,7 +99,7 @@ struct NodeOrder {
 
 // What `meta` records, corrected by what the node that answers observes: without a majority `meta`
 // cannot record that a node is down. `reaches` is null for a node that runs alone. `self`,
-// `not_ready` and `stale` are left to the caller.
+// `not_ready`, `stale` and the planned moves in `moving` are left to the caller.
 [[nodiscard]] ClusterSummary summarize(
     const MetaState& meta, const std::function<NodeId(GroupId)>& leader_of,
     const std::function<bool(NodeId, Incarnation)>& reaches = {});

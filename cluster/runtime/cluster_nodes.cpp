@@ -696,6 +696,7 @@ ClusterSummary ClusterNodes::summary() const {
     ClusterSummary out = summarize(
         *meta.state, [this](GroupId group) { return current_leader(group); },
         [this](NodeId node, Incarnation start) { return reaches(node, start); });
+    out.moving += planned_moves_.count(meta, out);
     out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
     out.not_ready = not_ready();

@@ -20,6 +20,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_post.h"
 #include "cluster/node/node_control.h"
+#include "cluster/node/planned_moves.h"
 #include "cluster/node/seed_watch.h"
 #include "cluster/runtime/membership.h"
 #include "cluster/steward/commit_watch.h"
@@ -154,6 +155,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     CommitWatch commit_watch_;
     GroupPost group_post_;
     MetaRunner meta_;
+    PlannedMoves planned_moves_;
     // Before the links, whose handler it is; parts that are not made yet refuse.
     PostOffice office_;
     std::unique_ptr<Metrics> own_metrics_;  // when nobody else wants any
