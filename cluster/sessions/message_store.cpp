@@ -91,6 +91,7 @@ void MessageStore::hold(BodyId id) {
     const auto found = bodies_.find(id.value());
     ASSERT(found != bodies_.end() && found->second.references > 0, "holding a dead body");
     ++found->second.references;
+    ASSERT(found->second.references != 0, "a body has too many references");
 }
 
 void MessageStore::release(BodyId id) {

@@ -2,19 +2,22 @@
 
 #include "proto/base/hash.h"
 #include "proto/mqtt/dead_letter.h"
-#include "proto/mqtt/mount.h"
 
 namespace quorate::cluster {
 namespace {
 
-// By default, the prefixes of all tenants begin with this.
-constexpr std::string_view kSharedLevel = "tenants/";
+// The upper half of a PrefixHash comes from the first level, and is never 0.
+constexpr unsigned kSecondLevels = 16;
+constexpr unsigned kFirstLevels = 15;
 
-PrefixHash hash_of_head(std::string_view topic) {
-    std::size_t shared = topic.starts_with(kSharedLevel) ? kSharedLevel.size() : 0;
-    if (topic.starts_with(mqtt::kTenantRoot)) shared = mqtt::kTenantRoot.size();
-    const uint64_t hash = hash64(topic.substr(0, topic.find('/', shared)));
-    return static_cast<PrefixHash>(1 + hash % UINT8_MAX);
+unsigned hash_of_first_level(std::string_view level) {
+    return static_cast<unsigned>(1 + hash64(level) % kFirstLevels) * kSecondLevels;
+}
+
+unsigned hash_of_two_levels(std::string_view topic) {
+    const std::string_view first = topic.substr(0, topic.find('/'));
+    const std::string_view both = topic.substr(0, topic.find('/', first.size() + 1));
+    return hash_of_first_level(first) + static_cast<unsigned>(hash64(both) % kSecondLevels);
 }
 
 }  // namespace
@@ -22,7 +25,7 @@ PrefixHash hash_of_head(std::string_view topic) {
 PrefixHash prefix_hash(const mqtt::MessageView& message) {
     if (!message.forward.empty() && !mqtt::original_topic(message.forward).empty())
         return PrefixHash::Any;
-    return hash_of_head(message.topic);
+    return static_cast<PrefixHash>(hash_of_two_levels(message.topic));
 }
 
 PrefixHash prefix_hash(std::string_view flat) {
@@ -31,8 +34,13 @@ PrefixHash prefix_hash(std::string_view flat) {
 }
 
 void PrefixFilter::add(std::string_view prefix) {
-    if (prefix == kSharedLevel || prefix == mqtt::kTenantRoot) hashes_.set();
-    hashes_.set(std::to_underlying(hash_of_head(prefix)));
+    prefix.remove_suffix(1);
+    if (prefix.contains('/')) {
+        hashes_.set(hash_of_two_levels(prefix));
+        return;
+    }
+    for (unsigned second = 0; second < kSecondLevels; ++second)
+        hashes_.set(hash_of_first_level(prefix) + second);
 }
 
 }  // namespace quorate::cluster

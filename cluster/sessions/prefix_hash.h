@@ -1,7 +1,7 @@
 // `PrefixHash`: one byte of index for each stored message, by which a search for the messages under
 // some prefixes can pass over nearly all others without reading the store.
 //
-// It is a hash of the topic's first level, or of the first two where tenants share the first. It is
+// One half is a hash of the topic's first level, and the other half one of its first two. It is
 // derived from the message when that is stored or loaded, and is never stored itself.
 //
 // Pure. Thread: any; values. Errors: none.
