@@ -3,6 +3,7 @@
 import contextlib
 import os
 import statistics
+import sys
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from process_counters import read_thread
 SLOT_SECONDS = 0.02
 BUSY_CORES = 0.05  # above the idle rate: a change is still being worked on
 SETTLE_SECONDS_MAX = 5.0
+IDLE_TRIES = 12
 KINDS = {"loop": "loops", "worker": "workers", "grpc": "gRPC", "event_engine": "gRPC",
          "default-execut": "gRPC", "console": "console", "quorate": "main",
          "rocksdb": "storage", "log-writer": "storage", "scrub": "storage", "reclaim": "storage"}
@@ -81,6 +83,16 @@ class Meter:
 
 
 def learn_idle(meters: Sequence[Meter], seconds: float) -> None:
+    """A compaction that counted as idle work would make every call seem to cost nothing."""
+    for _ in range(IDLE_TRIES):
+        sample_idle(meters, seconds)
+        if all(each.idle_ms(seconds) < 1000 * seconds * BUSY_CORES * len(each.pids)
+               for each in meters):
+            return
+    print("the nodes are not idle, so the costs are too low", file=sys.stderr)
+
+
+def sample_idle(meters: Sequence[Meter], seconds: float) -> None:
     for meter in meters:
         meter.begin()
         meter.idle = [(meter.began, meter.began_ms)]
