@@ -33,8 +33,7 @@ TRIALS = {"fleet": Trial.fleet, "return": lambda trial: trial.visits(returning=T
           "rule_loop_busy": Trial.rule_loop_busy}
 PAIRS = Load(LOADS["workers"], "pairs --clients {1000} --qos 1 --persistent --rate {1000}")
 TARGETS = [
-    Target("fleet", "grpc", 13), Target("fleet", "syncs", 5),
-    Target("fleet", "cpu_us", 1.05, "baseline"), Target("fleet", "p50_ms", 1.05, "baseline"),
+    Target("fleet", "p50_ms", 0.25, "baseline"),
     Target("return", "p50_commits", 2), Target("workers=4", "grpc", 1.3, over_load="workers=1"),
     *(Target(load, "rate", 0.95, "baseline", ">=") for load in ("rule_loop", "rule_loop_busy"))]
 COLUMNS = {"rate": "Per second", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "cpu_us": "CPU, µs",

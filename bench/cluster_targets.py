@@ -109,12 +109,13 @@ PEER_TARGETS = [
 
 
 def not_slower() -> Iterator[Target]:
-    """Each load of messages is hardly slower than with the baseline."""
+    """Each load of messages is hardly slower than with the baseline. At a paced rate, a node spends
+    spare CPU time on answering sooner, so only the latency counts there."""
     for name, load in LOADS.items():
         if name == "idle" or load.once:
             continue
-        yield Target(name, "cpu_us", SLOWER_RATIO_MAX, "baseline")
         if not load.paced:
+            yield Target(name, "cpu_us", SLOWER_RATIO_MAX, "baseline")
             yield Target(name, "rate", round(1 / SLOWER_RATIO_MAX, 3), "baseline", ">=")
         else:
             latency = "e2e_p50_ms" if "--qos 0" in load.arguments else "ack_p50_ms"

@@ -302,10 +302,11 @@ class Mosquitto(Cluster):
 
 
 class Nats(Cluster):
-    """JetStream with a copy on each of three nodes. It does not sync before it acknowledges."""
+    """JetStream with a copy on each of three nodes. By default it acknowledges without a sync."""
 
-    def __init__(self, nodes: int = 3) -> None:
+    def __init__(self, nodes: int = 3, synced: bool = False) -> None:
         super().__init__(nodes)
+        self.sync = ", sync_interval: always" if synced else ""
         self.monitors = free_ports(nodes)
 
     def start(self) -> None:
@@ -321,7 +322,7 @@ class Nats(Cluster):
 server_name: n{n}
 listen: "127.0.0.1:{clients[n]}"
 http: "127.0.0.1:{self.monitors[n]}"
-jetstream {{ store_dir: "{self.home}/store{n}" }}
+jetstream {{ store_dir: "{self.home}/store{n}"{self.sync} }}
 mqtt {{ listen: "127.0.0.1:{self.mqtt[n]}" }}
 {cluster if self.nodes > 1 else ""}
 """, encoding="utf-8")

@@ -1,4 +1,4 @@
-"""What batches.py, scale_out.py and hosts.py share: options, runs in turns, and their results."""
+"""What the benchmarks of whole clusters share: options, runs in turns, and their results."""
 
 import argparse
 import contextlib
@@ -87,7 +87,8 @@ def builds_of(options: argparse.Namespace) -> list[Build]:
 
 
 def collect(options: argparse.Namespace, sizes: Sequence[int],
-            measure: Callable[[Build, int], Measurements]) -> tuple[Results, bool]:
+            measure: Callable[[Build, int], Measurements],
+            builds: Sequence[Build] = ()) -> tuple[Results, bool]:
     """The results, and whether they are complete. Sizes and builds take turns."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes are stopped
     results: Results = defaultdict(list)
@@ -95,7 +96,7 @@ def collect(options: argparse.Namespace, sizes: Sequence[int],
     try:
         for run in range(options.runs):
             for nodes in sizes:
-                for build in builds_of(options)[::-1 if run % 2 else 1]:
+                for build in (builds or builds_of(options))[::-1 if run % 2 else 1]:
                     # Closing stops the nodes if an interrupt arrives between two loads.
                     with contextlib.closing(measure(build, nodes)) as measurements:
                         for load, figures in measurements:

@@ -244,7 +244,7 @@ struct ClusterConfig {
     uint32_t replication_factor = 3;
     uint32_t feature_level = 0;
     uint32_t topic_hash_levels = 0;
-    Milliseconds linger{5};
+    std::optional<Milliseconds> linger;  // none: `auto`
     Milliseconds link_interval{0};
     Milliseconds rebalance_after = kNever;
     uint32_t rebalance_rate = 100;

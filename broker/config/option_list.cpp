@@ -143,10 +143,12 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
            "Number of leading topic levels that determine a topic's shard. 0: the whole topic."),
     OPTION(cluster.linger, 0, 20, Restart,
-           "Longest time that a busy node waits to batch client packets, and again to batch log "
+           "Longest time that a node waits to batch client packets, and again to batch log "
            "entries. It saves CPU time and syncs, and does not apply at low rates. QoS 0 waits a "
            "quarter of it. A standalone node waits half of it, and only for QoS 1 messages that it "
-           "commits. 0: never wait."),
+           "commits. `auto`: 5ms, but only while the node is short of CPU time or its disk of "
+           "syncs. With a duration, a node also waits while it has capacity to spare, which suits "
+           "SD cards and volumes that are paid by the operation. 0: never wait."),
     OPTION(cluster.link_interval, 0, 20, Restart,
            "A busy node writes publishes to each other node once in this time on average, and Raft "
            "messages likewise. A full batch does not wait, and neither does a node that writes "

@@ -25,10 +25,10 @@ struct ChoiceRef {
 };
 
 // A pointer into a Config; its type says how the text of the option is read.
-using OptionRef =
-    std::variant<bool*, uint32_t*, uint64_t*, ByteSize*, Milliseconds*, Rate*, ByteRate*,
-                 std::string*, HostPort*, SyncPolicy*, ChoiceRef, std::vector<std::string>*,
-                 std::vector<AuthMethodOption>*, std::vector<ListenerConfig>*>;
+using OptionRef = std::variant<bool*, uint32_t*, uint64_t*, ByteSize*, Milliseconds*,
+                               std::optional<Milliseconds>*, Rate*, ByteRate*, std::string*,
+                               HostPort*, SyncPolicy*, ChoiceRef, std::vector<std::string>*,
+                               std::vector<AuthMethodOption>*, std::vector<ListenerConfig>*>;
 
 enum class Change : uint8_t {
     Live,       // takes effect on SIGHUP

@@ -77,17 +77,16 @@ std::string range_text(const OptionRow& row) {
         if (row.max >= static_cast<uint64_t>(kNever.count())) return fmt::format("{} –", row.min);
         return fmt::format("{} – {}", row.min, row.max);
     };
+    const auto time = [](uint64_t n) {
+        return duration_text(Milliseconds(static_cast<int64_t>(n)));
+    };
     return std::visit(
         Overloaded{
             [&](uint32_t*) { return count(); },
             [&](uint64_t*) { return count(); },
             [&](ByteSize*) { return size_text({row.min}) + " – " + size_text({row.max}); },
-            [&](Milliseconds*) {
-                const auto bound = [](uint64_t n) {
-                    return duration_text(Milliseconds(static_cast<int64_t>(n)));
-                };
-                return bound(row.min) + " – " + bound(row.max);
-            },
+            [&](Milliseconds*) { return time(row.min) + " – " + time(row.max); },
+            [&](std::optional<Milliseconds>*) { return time(row.min) + " – " + time(row.max); },
             [&](SyncPolicy*) { return std::string("1ms – 1m"); },
             [&](std::vector<std::string>*) { return fmt::format("at most {}", row.max); },
             [&](std::vector<ListenerConfig>*) { return fmt::format("at most {}", row.max); },
@@ -281,6 +280,7 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
             [&](Milliseconds*) {
                 return std::string(may_be_never(row) ? "duration or `never`" : "duration");
             },
+            [](std::optional<Milliseconds>*) { return std::string("duration or `auto`"); },
             [](Rate*) { return std::string("rate or `off`"); },
             [](ByteRate*) { return std::string("byte rate or `off`"); },
             [](std::string*) { return std::string("text"); },
@@ -320,6 +320,9 @@ std::string value_text(const OptionRow& row, const Config& config) {
             [](const uint64_t* value) { return std::to_string(*value); },
             [](const ByteSize* value) { return size_text(*value); },
             [](const Milliseconds* value) { return duration_text(*value); },
+            [](const std::optional<Milliseconds>* value) {
+                return *value ? duration_text(**value) : std::string("auto");
+            },
             [](const Rate* value) { return rate_text(*value); },
             [](const ByteRate* value) { return byte_rate_text(*value); },
             [](const std::string* value) { return guarded_text(*value); },

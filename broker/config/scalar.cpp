@@ -94,6 +94,16 @@ class Assignment {
         *value = *time;
         return std::nullopt;
     }
+    Refusal operator()(std::optional<Milliseconds>* value) const {
+        if (lower_case(text_) == "auto") {
+            value->reset();
+            return std::nullopt;
+        }
+        Milliseconds time{};
+        if (const Refusal refusal = (*this)(&time)) return "auto, or " + *refusal;
+        *value = time;
+        return std::nullopt;
+    }
     Refusal operator()(Rate* value) const {
         const std::optional<Rate> rate = parse_rate(text_);
         if (!rate || rate->count > row_.max) {

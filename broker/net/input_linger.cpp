@@ -17,8 +17,6 @@ constexpr int kClusterDelayDivisor = 3;
 constexpr int kStandaloneDelayDivisor = 5;
 // Longer than the time between two ticks.
 constexpr std::chrono::milliseconds kCadenceSuspension{250};
-// The smoothed interval of a client falls below this after four quick packets in a row.
-constexpr int kFastInterval = 10 * kUnitsPerPeriod;
 
 }  // namespace
 
@@ -110,11 +108,7 @@ void InputLinger::tick(Time now, Time wall_offset) {
     if (period_ > Time() && !options_.standalone) period_ = period_for(input, passed, true);
     wall_offset_ = wall_offset;
     if (options_.cadence == nullptr) return;
-    if (input.interval_min < kFastInterval) {
-        options_.cadence->note_fast_client();
-    } else if (options_.cadence->costly()) {
-        period_ = options_.period_max;
-    }
+    if (!options_.cadence->lingers()) period_ = {};
     update_cadence(input.interval_min, now);
 }
 

@@ -46,6 +46,9 @@ void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
         loop_options.linger.cadence = &cluster.cadence();
         loops_.push_back(std::make_unique<Loop>(LoopId(i), node_.clock, loop_options));
     }
+    if (!node_.config.cluster.linger &&
+        loops_.front()->loop.options().linger.period_max.count() > 0)
+        shortage_.emplace(node_.metrics, cluster.cadence(), node_.log);
     for (auto& made : loops_) {
         EventLoop& loop = made->loop;
         made->front_end =
@@ -117,6 +120,7 @@ void LoopGroup::start() {
 }
 
 void LoopGroup::stop() {
+    shortage_.reset();
     for (auto& made : loops_) {
         if (!made->thread.joinable()) {
             made->front_end->close_endpoints();  // the start has failed

@@ -11,6 +11,7 @@
 #include "broker/frontend/accept_spread.h"
 #include "broker/security/acl_store.h"
 #include "broker/server/node_context.h"
+#include "broker/server/shortage_watch.h"
 
 namespace quorate::broker {
 
@@ -60,6 +61,7 @@ class LoopGroup {
     AcceptSpread spread_;
     std::vector<std::unique_ptr<Loop>> loops_;
     std::vector<FrontEnd*> front_ends_;  // of loops_
+    std::optional<ShortageWatch> shortage_;
 };
 
 }  // namespace quorate::broker

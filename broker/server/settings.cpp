@@ -16,6 +16,10 @@
 namespace quorate::broker {
 namespace {
 
+Milliseconds longest_linger(const Config& config) {
+    return config.cluster.linger.value_or(Milliseconds(5));
+}
+
 uint32_t seconds_or_never(Milliseconds time) {
     if (time == kNever) return kExpiryNever;
     return static_cast<uint32_t>(std::min<int64_t>(time.count() / 1000, int64_t{kExpiryNever} - 1));
@@ -316,7 +320,7 @@ cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& 
         options.host.sync_interval = *config.storage.sync.interval;
     }
     options.host.workers = plan.workers;
-    if (config.cluster.clustered()) options.host.linger = config.cluster.linger;
+    if (config.cluster.clustered()) options.host.linger = longest_linger(config);
     options.loops = plan.loops;
     options.unread_bytes_max = plan.unread_bytes;
     options.tail_cache_bytes = plan.tail_cache_bytes;
@@ -325,7 +329,7 @@ cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& 
     options.publish_bytes_max = plan.publish_bytes;
     options.node = node_options(config);
     options.node.link_threads = plan.link_threads;
-    options.node.write_pace = {config.cluster.link_interval, config.cluster.linger};
+    options.node.write_pace = {config.cluster.link_interval, longest_linger(config)};
     options.layout = {config.cluster.shards, config.cluster.topic_hash_levels};
     cluster::ShardOptions& shard = options.shard;
     shard.queue_messages_max = config.mqtt.max_queued_messages;
@@ -374,7 +378,7 @@ EventLoopOptions event_loop_options(const Config& config, const MemoryPlan& plan
     options.linger.standalone = !config.cluster.clustered();
     // A standalone node that does not sync each commit has too little to save.
     if (config.cluster.clustered() || !config.storage.sync.interval)
-        options.linger.period_max = config.cluster.linger;
+        options.linger.period_max = longest_linger(config);
     return options;
 }
 

@@ -194,6 +194,8 @@ void GroupRunner::write_log(bool hold) {
     storage::LogRequest request;
     std::vector<Group*> writers;
     bool proposes = false;
+    const bool lingers =
+        options_.linger.count() > 0 && (options_.cadence == nullptr || options_.cadence->lingers());
     std::size_t follower_bytes = kFollowerApplyBytes;
     for (Group* group : turn_) {
         const bool pending = group->has_pending();
@@ -205,8 +207,7 @@ void GroupRunner::write_log(bool hold) {
             narrow_rounds_.push_back({group->id(), begun, context_.clock.now() + kNarrowRound});
         if (pending && !group->has_pending()) {
             proposes = true;
-            if (options_.linger.count() > 0)
-                uncommitted_.emplace_back(group->id(), group->last_index());
+            if (lingers) uncommitted_.emplace_back(group->id(), group->last_index());
         }
         if (hold && group->has_pending() &&
             std::find(held_.begin(), held_.end(), group) == held_.end()) {

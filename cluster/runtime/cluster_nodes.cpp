@@ -92,7 +92,7 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
                },
                &log_, options.node.free_memory, &clock_,
                [this](NodeId from, std::string_view item) {
-                   return commit_watch_.heard(clock_.now(), item) ||
+                   return heard_of_spare_capacity(item) ||
                           disk_judge_.heard(clock_.now(), from, item);
                }}) {
     group_post_.set_running([this] { return running(); });
@@ -365,19 +365,22 @@ void ClusterNodes::judge_disk(const NodeCondition& condition) {
         {{"sync_ms", disk_verdict().own / std::chrono::milliseconds(1)}});
 }
 
-void ClusterNodes::watch_commits(const NodeCondition& condition) {
+void ClusterNodes::tell_of_spare_capacity(const NodeCondition& condition) {
     const Metrics* metrics = options_.host.metrics;
-    Cadence* cadence = options_.host.cadence;
-    if (metrics == nullptr || cadence == nullptr) return;
-    const CommitWatch::Step step =
-        commit_watch_.tick(clock_.now(),
-                           {metrics->total(Metric::RaftProposals),
-                            metrics->total(Metric::PublishReceived), cadence->take_fast_client()},
-                           options_.host.linger);
-    cadence->set_costly(step.lingers);
-    for (std::size_t i = 0; step.tell && i < condition.heard_peers.size(); ++i)
-        (void)links_->defer({condition.heard_peers[i], TrafficClass::Consensus},
-                            as_bytes(CommitWatch::kFastClientItem));
+    const Cadence* cadence = options_.host.cadence;
+    if (metrics == nullptr || cadence == nullptr || options_.host.linger.count() == 0 ||
+        !spare_capacity_.tick(clock_.now(), metrics->total(Metric::RaftCommands),
+                              cadence->lingers()))
+        return;
+    for (const NodeId peer : condition.heard_peers)
+        (void)links_->defer({peer, TrafficClass::Consensus}, as_bytes(SpareCapacity::kItem));
+}
+
+bool ClusterNodes::heard_of_spare_capacity(std::string_view item) const {
+    if (item != SpareCapacity::kItem) return false;
+    if (Cadence* cadence = options_.host.cadence)
+        cadence->suspend(clock_.now() + SpareCapacity::kHolds);
+    return true;
 }
 
 // A new incarnation has new lanes and routes, and its clients attach again.
@@ -429,7 +432,7 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
         if (condition.founding) watch_founding(*meta.state, condition);
         if (standing() != NodeStanding::Serving) out_of_touch_at_.store(clock_.now());
         judge_disk(condition);
-        watch_commits(condition);
+        tell_of_spare_capacity(condition);
         watch_rollback();
     }
     host_->worker(worker).runner().at_next_tick([this, worker, count] { tick(worker, count + 1); });

@@ -23,9 +23,9 @@
 #include "cluster/node/planned_moves.h"
 #include "cluster/node/seed_watch.h"
 #include "cluster/runtime/membership.h"
-#include "cluster/steward/commit_watch.h"
 #include "cluster/steward/founding_wait.h"
 #include "cluster/steward/group_steward.h"
+#include "cluster/steward/spare_capacity.h"
 #include "cluster/steward/table_lease.h"
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
@@ -128,7 +128,9 @@ class ClusterNodes final : public Membership, private TableLeases {
     [[nodiscard]] bool zone_unrecorded(const MetaState& meta) const;
     // Both on the worker of `meta`.
     void judge_disk(const NodeCondition& condition);
-    void watch_commits(const NodeCondition& condition);
+    void tell_of_spare_capacity(const NodeCondition& condition);
+    // Returns false for any other item.
+    [[nodiscard]] bool heard_of_spare_capacity(std::string_view item) const;
     void watch_rollback();
     // Groups that this node leads and another could take over; none when all nodes stop at once.
     [[nodiscard]] uint32_t pending_transfers() const;
@@ -152,7 +154,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     Leaders leaders_{MetaState::kGroupsMax + kFirstShardGroup, &clock_};
     Peers peers_;
     DiskJudge disk_judge_;
-    CommitWatch commit_watch_;
+    SpareCapacity spare_capacity_;
     GroupPost group_post_;
     MetaRunner meta_;
     PlannedMoves planned_moves_;

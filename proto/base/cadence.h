@@ -38,16 +38,12 @@ class Cadence {
     void count_request() { requests_.fetch_add(1, std::memory_order_relaxed); }
     [[nodiscard]] uint64_t requests() const { return requests_.load(std::memory_order_relaxed); }
 
-    // A loop has a client that may be waiting for each answer. See CommitWatch for these four.
-    void note_fast_client() { fast_client_.store(true, std::memory_order_relaxed); }
-    [[nodiscard]] bool take_fast_client() { return fast_client_.exchange(false); }
-    // Publishes cause so many commits that the loops are to linger at a lower rate.
-    void set_costly(bool costly) { costly_.store(costly, std::memory_order_relaxed); }
-    [[nodiscard]] bool costly() const { return costly_.load(std::memory_order_relaxed); }
+    // Whether loops and workers may wait for batches at all. The ShortageWatch turns it off and on.
+    void set_lingers(bool lingers) { lingers_.store(lingers, std::memory_order_relaxed); }
+    [[nodiscard]] bool lingers() const { return lingers_.load(std::memory_order_relaxed); }
 
   private:
-    std::atomic<bool> fast_client_{false};
-    std::atomic<bool> costly_{false};
+    std::atomic<bool> lingers_{true};
     std::atomic<Time> period_{Time()};
     std::atomic<Time> offset_{Time()};
     std::atomic<Time> suspended_until_{Time()};

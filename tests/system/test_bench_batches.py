@@ -44,11 +44,12 @@ def missed(results: Results) -> list[str]:
 
 
 class Judging(unittest.TestCase):
-    def test_the_times_of_the_fleet_are_judged_only_against_a_baseline(self) -> None:
-        results = {("fleet", "quorate", 3): [{"grpc": 13, "syncs": 5.1, "cpu_us": 11, "p50_ms": 9}]}
-        self.assertEqual(missed(results), ["fleet: syncs"])
-        results["fleet", "baseline", 3] = [{"cpu_us": 10, "p50_ms": 9}]
-        self.assertEqual(missed(results), ["fleet: syncs", "fleet: cpu_us over baseline"])
+    def test_the_fleet_is_judged_only_by_its_latency_against_a_baseline(self) -> None:
+        results = {("fleet", "quorate", 3): [{"grpc": 20, "syncs": 9, "cpu_us": 20, "p50_ms": 2}]}
+        self.assertEqual(missed(results), [])
+        for latency, expected in ((8, []), (7.9, ["fleet: p50_ms over baseline"])):
+            results["fleet", "baseline", 3] = [{"cpu_us": 10, "p50_ms": latency}]
+            self.assertEqual(missed(results), expected)
 
     def test_four_workers_are_held_against_one_and_a_finding_is_a_miss(self) -> None:
         for figures, count in (({"grpc": 2.5}, 0), ({"grpc": 2.7}, 1),

@@ -103,6 +103,8 @@ TEST_CASE("Every row either takes effect or is refused, whatever its type") {
                     value->push_back("a:1");
                 } else if constexpr (std::is_same_v<Ref, std::vector<AuthMethodOption>*>) {
                     value->push_back(AuthMethodOption::PasswordFile);
+                } else if constexpr (std::is_same_v<Ref, std::optional<Milliseconds>*>) {
+                    *value = Milliseconds(7);
                 } else if constexpr (std::is_same_v<Ref, Milliseconds*>) {
                     *value = *value == kNever ? Milliseconds(5) : *value + Milliseconds(1);
                 } else if constexpr (!std::is_same_v<Ref, std::vector<ListenerConfig>*>) {

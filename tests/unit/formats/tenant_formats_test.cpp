@@ -3,7 +3,7 @@
 #include "cluster/exchange/traffic_fields.h"
 #include "cluster/sessions/denials.h"
 #include "cluster/shard/answer_codec.h"
-#include "cluster/steward/commit_watch.h"
+#include "cluster/steward/spare_capacity.h"
 #include "proto/base/user_line.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
@@ -210,7 +210,7 @@ TEST_CASE("The link items of level 17 keep their bytes", "[formats]") {
                         {"SharedAck.rejected", ack(SharedAck::Kind::Rejected)},
                         {"SharedAck.too_large", ack(SharedAck::Kind::TooLarge)},
                         {"SharedAck.dropped", ack(SharedAck::Kind::Dropped)},
-                        {"fast-client", std::string(CommitWatch::kFastClientItem)}});
+                        {"fast-client", std::string(SpareCapacity::kItem)}});
 
     const auto read = decode_answer(golden_bytes(file, "AttachResult.offline"));
     REQUIRE(read.ok());

@@ -212,7 +212,12 @@ TEST_CASE("with lingering, commands wait for the commit before them, and no long
         these.until([&] { return these.holds_all(1); });
         return these.at(1).group->last_index().value() - before.value();
     };
-    CHECK(2 * entries_of_burst(nodes) <= entries_of_burst(eager));
+    const auto eager_entries = entries_of_burst(eager);
+    CHECK(2 * entries_of_burst(nodes) <= eager_entries);
+    TimedNodes spare(kLinger);
+    spare.cadence.set_lingers(false);
+    spare.commit();
+    CHECK(entries_of_burst(spare) == eager_entries);
 
     nodes.at(2).dead = nodes.at(3).dead = true;
     nodes.propose();

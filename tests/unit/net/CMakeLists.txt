@@ -5,4 +5,4 @@ target_sources(net_test_1 PRIVATE
     psk_keys_test.cpp ticket_keys_test.cpp tls_identity_test.cpp tls_protocol_test.cpp
     framing_test.cpp tls_stream_test.cpp trusted_proxies_test.cpp websocket_stream_test.cpp)
 target_sources(quorate_broker_support PRIVATE certificates.cpp support.cpp)
-target_sources(net_test_3 PRIVATE large_input_test.cpp transport_test.cpp turn_test.cpp)
+target_sources(net_test_3 PRIVATE large_input_test.cpp shortage_judge_test.cpp transport_test.cpp turn_test.cpp)

@@ -69,14 +69,14 @@ TEST_CASE("a node of a cluster that commits nothing itself waits only at four ti
     CHECK(fleet.period_after(1600, 1600) == kLingerMax);
 }
 
-TEST_CASE("a loop lingers for few but costly publishes, unless one of its clients is fast") {
+TEST_CASE("neither the loop nor the workers wait while the node has capacity to spare") {
     Cadence cadence;
     LingerFleet fleet(cadence);
-    cadence.set_costly(true);
-    CHECK(fleet.period_after(300, 300) == kLingerMax);
-    CHECK_FALSE(cadence.take_fast_client());
-    CHECK(fleet.period_after(2, 300) == LingerTime());
-    CHECK(cadence.take_fast_client());
+    for (const bool lingers : {false, true, false}) {
+        cadence.set_lingers(lingers);
+        CHECK(fleet.period_after(5000, 5000) == (lingers ? kLingerMax : LingerTime()));
+        CHECK(cadence.next(fleet.now).has_value() == lingers);
+    }
 }
 
 TEST_CASE("the period follows what a batch costs") {

@@ -1,2 +1,2 @@
 target_sources(group_test_3 PRIVATE
-    commit_watch_test.cpp group_steward_test.cpp move_test.cpp table_lease_test.cpp)
+    group_steward_test.cpp move_test.cpp spare_capacity_test.cpp table_lease_test.cpp)

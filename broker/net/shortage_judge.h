@@ -1,0 +1,64 @@
+// Decides whether a node is short of something that larger batches would save.
+//
+//   none ──two samples in a row reach a limit─────────────────────────► short
+//        ◄──the requests are a third fewer than then, for 1 s───────────
+//        ◄──all is a quarter below its limit, for 5 s or more: a trial──
+//
+// Batches relieve what they were started for, so relief does not show that they can end. Fewer
+// requests do. The trial is for a shortage that something else has caused. Each relapse doubles the
+// time until the next one, so a steady load soon keeps its batches.
+//
+// Pure. Thread: one at a time; time is an argument. Owner: the ShortageWatch. Errors: none.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+namespace quorate::broker {
+
+enum class Shortage : uint8_t { None, Processor, Thread, Disk };
+
+// Says what is short, for the log.
+[[nodiscard]] const char* shortage_text(Shortage shortage);
+
+// What the threads that handle messages have done since the last sample.
+struct NodeSample {
+    using Time = std::chrono::nanoseconds;
+    static constexpr std::chrono::seconds kRateWindow{2};
+
+    Time passed{};
+    // Publishes and connects a second, which do not depend on the batches. Loops report them once a
+    // second, so this is the mean of the last kRateWindow.
+    double rate = 0;
+    Time busiest{};     // the CPU time of the thread that has most
+    Time waited{};      // by all of them, for a processor or for the CPU quota
+    uint64_t runs = 0;  // how often any of them got a processor
+    Time syncing{};
+    uint64_t syncs = 0;
+};
+
+class ShortageJudge {
+  public:
+    using Time = NodeSample::Time;
+
+    // Call it about four times a second. Requires: time has passed.
+    [[nodiscard]] Shortage judge(Time now, const NodeSample& sample);
+
+  private:
+    static constexpr std::chrono::seconds kCalmMin{5};
+
+    void begin(Time now, Shortage shortage);
+
+    Shortage shortage_ = Shortage::None;
+    bool suspect_ = false;  // The last sample has reached a limit.
+    Time began_at_{};
+    double short_rate_ = 0;    // the highest in the first kRateWindow of the shortage
+    Time loaded_at_{};         // the last sample that had about that many
+    double usual_strain_ = 0;  // the smoothed share of the nearest limit
+    Time strained_at_{};       // when that was last near 1
+    Time calm_needed_ = kCalmMin;
+    std::optional<Time> tried_at_;  // when calm alone has last ended a shortage
+};
+
+}  // namespace quorate::broker
