@@ -24,7 +24,8 @@ from reconnect import positive
 NODES = 3
 OPEN = "--v 4 --window 1000 --e2e 65000"
 LOADS = {
-    "pairs": Load("50 durable pairs at QoS 1", f"pairs --clients {{50}} --qos 1 --persistent {OPEN}"),
+    "pairs": Load("50 durable pairs at QoS 1",
+                  f"pairs --clients {{50}} --qos 1 --persistent {OPEN}"),
     "fleet": Load("1,500 devices at QoS 1 into one durable reader",
                   f"fanin --pubs {{1500}} --qos 1 --persistent --clean-publishers {OPEN}"),
     "qos0": Load("100 clean pairs at QoS 0", f"pairs --clients {{100}} --qos 0 {OPEN}"),
@@ -96,7 +97,7 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     options.beside = [name for name in options.beside.split(",") if name]
     if unknown := set(options.beside) - set(others):
-        parser.error(f"unknown broker {', '.join(sorted(unknown))}; choose from {', '.join(others)}")
+        parser.error(f"unknown broker {min(unknown)}; choose from {', '.join(others)}")
     return options
 
 

@@ -24,7 +24,6 @@
 
 #include "broker/tenants/tenant_table.h"
 #include "cluster/runtime/node_look.h"
-#include "cluster/shard/shard_state.h"
 
 namespace quorate::broker {
 

@@ -11,7 +11,7 @@ using Seconds = std::chrono::duration<double>;
 
 // A durable message changes threads some twenty times. With this wait at each of them, it takes
 // about as long as with the wait for a batch.
-constexpr std::chrono::microseconds kWaitPerRunMax{170};
+constexpr std::chrono::microseconds kWaitPerRunMax{250};
 // On average, so many threads must be waiting too: a few long waits of an idle node mean nothing.
 constexpr double kWaitingThreadsMax = 0.25;
 constexpr double kBusyShareMax = 0.75;
