@@ -23,9 +23,11 @@ constexpr double kCalmStrain = 0.75;
 constexpr double kStrainSmoothing = 4;
 constexpr double kFewerRequests = 2.0 / 3;
 constexpr std::chrono::seconds kFewerFor{1};
-constexpr std::chrono::minutes kCalmMax{10};
-// A shortage that returns within this time had not ended.
-constexpr std::chrono::minutes kRelapseWithin{1};
+constexpr std::chrono::seconds kCalmFor{5};
+constexpr int kPatienceMax = 128;
+// A shortage that returns within these times had not ended.
+constexpr std::chrono::seconds kRelapseAfterFewer{10};
+constexpr std::chrono::minutes kRelapseAfterTrial{1};
 
 struct Strain {
     Shortage of = Shortage::None;
@@ -64,14 +66,17 @@ const char* shortage_text(Shortage shortage) {
 }
 
 void ShortageJudge::begin(Time now, Shortage shortage) {
-    const bool relapse = tried_at_ && now < *tried_at_ + kRelapseWithin;
-    calm_needed_ = relapse ? std::min<Time>(2 * calm_needed_, kCalmMax) : kCalmMin;
+    patience_ = now < relapse_until_ ? std::min(2 * patience_, kPatienceMax) : 1;
     shortage_ = shortage;
     began_at_ = now;
     short_rate_ = 0;
     usual_strain_ = 1;
     suspect_ = false;
-    tried_at_.reset();
+}
+
+void ShortageJudge::end(Time relapse_until) {
+    shortage_ = Shortage::None;
+    relapse_until_ = relapse_until;
 }
 
 Shortage ShortageJudge::judge(Time now, const NodeSample& sample) {
@@ -82,14 +87,19 @@ Shortage ShortageJudge::judge(Time now, const NodeSample& sample) {
     }
     if (now <= began_at_ + NodeSample::kRateWindow)
         short_rate_ = std::max(short_rate_, sample.rate);
-    if (strain.share >= 1 || sample.rate >= kFewerRequests * short_rate_) loaded_at_ = now;
+    // A few clients of its own say nothing about the load of a node that works for others.
+    const bool fewer = short_rate_ >= NodeSample::kRateMin && strain.share < 1 &&
+                       sample.rate < kFewerRequests * short_rate_;
+    if (!fewer) loaded_at_ = now;
+    if (!sample.idle) active_at_ = now;
     usual_strain_ += (std::min(strain.share, 1.0) - usual_strain_) / kStrainSmoothing;
     if (usual_strain_ >= kCalmStrain) strained_at_ = now;
-    if (now >= loaded_at_ + kFewerFor) {
-        shortage_ = Shortage::None;
-    } else if (now >= strained_at_ + calm_needed_) {
-        shortage_ = Shortage::None;
-        tried_at_ = now;
+    if (now >= active_at_ + kFewerFor) {
+        end({});
+    } else if (now >= loaded_at_ + patience_ * kFewerFor) {
+        end(now + kRelapseAfterFewer);
+    } else if (now >= strained_at_ + patience_ * kCalmFor) {
+        end(now + kRelapseAfterTrial);
     }
     return shortage_;
 }

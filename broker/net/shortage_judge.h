@@ -1,19 +1,19 @@
 // Decides whether a node is short of something that larger batches would save.
 //
-//   none ──two samples in a row reach a limit─────────────────────────► short
-//        ◄──the requests are a third fewer than then, for 1 s───────────
-//        ◄──all is a quarter below its limit, for 5 s or more: a trial──
+//   none ──two samples in a row reach a limit────────────────► short
+//        ◄──the node is idle for 1 s────────────────────────────
+//        ◄──the requests are a third fewer than then, for 1 s───
+//        ◄──all is a quarter below its limit, for 5 s: a trial──
 //
 // Batches relieve what they were started for, so relief does not show that they can end. Fewer
 // requests do. The trial is for a shortage that something else has caused. Each relapse doubles the
-// time until the next one, so a steady load soon keeps its batches.
+// last two times, so a steady load soon keeps its batches.
 //
 // Pure. Thread: one at a time; time is an argument. Owner: the ShortageWatch. Errors: none.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
-#include <optional>
 
 namespace quorate::broker {
 
@@ -26,11 +26,14 @@ enum class Shortage : uint8_t { None, Processor, Thread, Disk };
 struct NodeSample {
     using Time = std::chrono::nanoseconds;
     static constexpr std::chrono::seconds kRateWindow{2};
+    // Fewer requests and commands in a second share no batches.
+    static constexpr double kRateMin = 100;
 
     Time passed{};
     // Publishes and connects a second, which do not depend on the batches. Loops report them once a
     // second, so this is the mean of the last kRateWindow.
     double rate = 0;
+    bool idle = false;  // It is below kRateMin with its commands, so the rest was not read.
     Time busiest{};     // the CPU time of the thread that has most
     Time waited{};      // by all of them, for a processor or for the CPU quota
     uint64_t runs = 0;  // how often any of them got a processor
@@ -46,9 +49,8 @@ class ShortageJudge {
     [[nodiscard]] Shortage judge(Time now, const NodeSample& sample);
 
   private:
-    static constexpr std::chrono::seconds kCalmMin{5};
-
     void begin(Time now, Shortage shortage);
+    void end(Time relapse_until);
 
     Shortage shortage_ = Shortage::None;
     bool suspect_ = false;  // The last sample has reached a limit.
@@ -57,8 +59,9 @@ class ShortageJudge {
     Time loaded_at_{};         // the last sample that had about that many
     double usual_strain_ = 0;  // the smoothed share of the nearest limit
     Time strained_at_{};       // when that was last near 1
-    Time calm_needed_ = kCalmMin;
-    std::optional<Time> tried_at_;  // when calm alone has last ended a shortage
+    Time active_at_{};         // the last sample that was not idle
+    int patience_ = 1;         // multiplies the times until an end
+    Time relapse_until_{};
 };
 
 }  // namespace quorate::broker

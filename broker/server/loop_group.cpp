@@ -46,9 +46,6 @@ void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
         loop_options.linger.cadence = &cluster.cadence();
         loops_.push_back(std::make_unique<Loop>(LoopId(i), node_.clock, loop_options));
     }
-    if (!node_.config.cluster.linger &&
-        loops_.front()->loop.options().linger.period_max.count() > 0)
-        shortage_.emplace(node_.metrics, cluster.cadence(), node_.log);
     for (auto& made : loops_) {
         EventLoop& loop = made->loop;
         made->front_end =
@@ -117,6 +114,10 @@ void LoopGroup::start() {
                 front_end.close_endpoints();
             });
     }
+    // It finds the threads by their names, so it comes after them.
+    const LingerOptions& linger = loops_.front()->loop.options().linger;
+    if (!node_.config.cluster.linger && linger.period_max.count() > 0)
+        shortage_.emplace(node_.metrics, *linger.cadence, node_.log);
 }
 
 void LoopGroup::stop() {

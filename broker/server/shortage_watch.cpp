@@ -11,8 +11,6 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::chrono::milliseconds kShortageSampleEvery{250};
-// Fewer requests and commands in a second share no batches, so the threads are not read then.
-constexpr double kSampledRateMin = 100;
 
 double per_second(uint64_t count, std::chrono::duration<double> time) {
     return static_cast<double>(count) / time.count();
@@ -84,11 +82,12 @@ void ShortageWatch::round() {
     sample_syncs(sample);
     const uint64_t total = metrics_.total(Metric::RaftCommands);
     const double commands = per_second(total - std::exchange(commands_, total), sample.passed);
-    if (sample.rate + commands >= kSampledRateMin) {
-        sample_threads(sample);
-    } else {
+    sample.idle = sample.rate + commands < NodeSample::kRateMin;
+    if (sample.idle) {
         threads_.clear();
         sample.syncs = 0;
+    } else {
+        sample_threads(sample);
     }
     const Shortage shortage = judge_.judge(now, sample);
     const bool lingers = shortage != Shortage::None;

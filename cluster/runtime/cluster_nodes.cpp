@@ -368,10 +368,9 @@ void ClusterNodes::judge_disk(const NodeCondition& condition) {
 void ClusterNodes::tell_of_spare_capacity(const NodeCondition& condition) {
     const Metrics* metrics = options_.host.metrics;
     const Cadence* cadence = options_.host.cadence;
-    if (metrics == nullptr || cadence == nullptr || options_.host.linger.count() == 0 ||
-        !spare_capacity_.tick(clock_.now(), metrics->total(Metric::RaftCommands),
-                              cadence->lingers()))
-        return;
+    if (metrics == nullptr || cadence == nullptr) return;
+    const bool lingers = options_.host.linger.count() > 0 && cadence->lingers();
+    if (!spare_capacity_.tick(clock_.now(), metrics->total(Metric::RaftCommands), lingers)) return;
     for (const NodeId peer : condition.heard_peers)
         (void)links_->defer({peer, TrafficClass::Consensus}, as_bytes(SpareCapacity::kItem));
 }

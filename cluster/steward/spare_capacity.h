@@ -31,7 +31,7 @@ class SpareCapacity {
     }
 
   private:
-    // With fewer in kRepeat, no node has a period, and an idle cluster sends nothing.
+    // With fewer in kRepeat, commits are too far apart to wait, and an idle cluster sends nothing.
     static constexpr uint64_t kCommandsMin = 25;
 
     Time looked_at_{};

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "broker/tenants/tenant_report.h"
+#include "cluster/meta/user_table.h"
 #include "proto/base/result.h"
 #include "proto/mqtt/message.h"
 

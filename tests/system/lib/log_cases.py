@@ -26,7 +26,9 @@ class LogCase(OverviewCase):
     def assert_quiet_start(self, nodes):
         let_pass(HELD_BACK_SECONDS)
         for node in nodes:
-            self.assertLessEqual(len(node.lines), FIRST_START_LINES_MAX, node.output())
+            # On a busy machine, a start can be short of processors.
+            lines = [each for each in node.lines if "event=linger_" not in each]
+            self.assertLessEqual(len(lines), FIRST_START_LINES_MAX, node.output())
             self.assertNotRegex(node.output(), "event=(link_|quorum_|startup_still_waiting)")
 
     def check_offline_queues(self, nodes):

@@ -92,5 +92,27 @@ TEST_CASE("a load that only batches relieve does not make the switch oscillate")
     CHECK(node.eager <= 4s);
 }
 
+TEST_CASE("a rate that falls because of the batches does not make the switch oscillate") {
+    for (const double rate : {6.0, 9000.0}) {
+        JudgedNode node;
+        NodeSample::Time lingered{};
+        const auto load = [&](bool lingers) {
+            lingered = lingers ? lingered + kJudgedEvery : 0ms;
+            return sample_with_waits(lingered > 1s ? rate / 2 : rate, lingers ? 200us : 400us);
+        };
+        node.pass(10min, load);
+        node.switches = 0;
+        node.pass(10min, load);
+        CHECK(node.switches <= (rate < NodeSample::kRateMin ? 0 : 10));
+    }
+}
+
+TEST_CASE("a node without clients of its own ends a shortage a second after its work") {
+    JudgedNode node;
+    node.pass(1h, [](bool lingers) { return sample_with_waits(0, lingers ? 30us : 400us); });
+    REQUIRE(node.after(1s, sample_with_waits(0, 400us)) == Shortage::Processor);
+    CHECK(node.after(1s, {.passed = kJudgedEvery, .idle = true}) == Shortage::None);
+}
+
 }  // namespace
 }  // namespace quorate::broker
