@@ -23,7 +23,7 @@ class Cadence {
         period_.store(period, std::memory_order_relaxed);
         offset_.store(offset, std::memory_order_relaxed);
     }
-    // For another loop, whose clients cannot afford the wait.
+    // For another loop or another node, whose clients are not to wait.
     void suspend(Time until) { suspended_until_.store(until, std::memory_order_relaxed); }
 
     // The next time to propose, at most one period after `now`.
