@@ -61,10 +61,12 @@ TEST_CASE("A request about one client ID takes one turn, however many slots a lo
     }
     SECTION("subscriptions") {
         question.mutable_only()->set_client_id("wanted");
-        CHECK(loop.reader.subscribed(question.only(), 0, [&page](uint32_t, v1::Client& found) {
+        const auto any_filter = [](std::string_view) { return true; };
+        const auto add = [&page](uint32_t, v1::Client& found) {
             *page.add_clients() = found;
             return true;
-        }) == 0);
+        };
+        CHECK(loop.reader.subscribed(question.only(), 0, any_filter, add) == 0);
     }
     SECTION("disconnect") {
         CHECK(loop.reader.disconnect("wanted", 0, page) == 0);
