@@ -407,7 +407,12 @@ class SharedGroups(FlowCase):
     def test_a_full_group_without_a_connected_member_drops_its_oldest(self):
         topic = self.topic()
         away = self.offline("c", f"$share/g/{topic}")
-        self.fill(topic, range(LIMIT + 100))
+        self.fill(topic, range(LIMIT))
+        # A new leader refuses instead, until connected members have had time to report.
+        publisher = self.client()
+        for number in range(LIMIT, LIMIT + 100):
+            wait_until(lambda number=number: upload(publisher, topic, [number]) == [0],
+                       f"message {number} is taken")
         self.assert_logged("dropped", f"$share/g/{topic}", "mqtt.max_queued_messages")
         back = self.subscriber("c", topic, client_id=away)
         self.assertEqual(download(back, LIMIT), list(range(100, LIMIT + 100)))
