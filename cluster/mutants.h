@@ -38,6 +38,7 @@ enum class RuleMutant : uint8_t {
     SurveySilenceIsNone,   // a shard whose leader has not answered is skipped
     SurveyCutIsNone,       // a look at the index that ran out of steps has found nothing
     SurveyBeforeRoute,     // a resumed replay does not wait for its route
+    JoinedPageUnfenced,    // only the first owner of a joined page is checked
     OutboxForgotten,       // what an earlier leader had to hand over is not handed over
     ReceivedIdDropped,     // identifiers of QoS 2 are dropped by time (14)
     ReceivedIdKept,        // PUBREL does not free the identifier

@@ -152,7 +152,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(cluster.link_interval, 0, 20, Restart,
            "A busy node writes publishes to each other node once in this time on average, and Raft "
            "messages likewise. A full batch does not wait, and neither does a node that writes "
-           "less often. 0: 100 microseconds for each other node, at most `cluster.linger`."),
+           "less often. 0: 100 microseconds for each other node, at most `cluster.linger`, and "
+           "only while the node waits for batches."),
     OPTION(cluster.rebalance_after, kSecond, kNeverMax, Live,
            "Run `quoratectl cluster rebalance` automatically after a join or a restart, once all "
            "nodes have been running for this long. Set it on all nodes. `never`: clients move only "

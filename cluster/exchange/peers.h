@@ -1,5 +1,5 @@
 // What this node knows of the starts of all nodes, its own included: which of each runs, which are
-// down, and how often a link to it has begun.
+// down, and how often a link to it has begun. It also has a hint of where the shards' voters are.
 //
 // Told by `meta`, as it is applied here, and by the links. Threads look at changes() once a turn; a
 // change means that something has to be sent again, or will never be answered.
@@ -14,6 +14,8 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <utility>
+#include <vector>
 
 #include "cluster/meta/features.h"
 #include "proto/base/ids.h"
@@ -61,6 +63,15 @@ class Peers {
         if (level_.exchange(level, std::memory_order_relaxed) != level)
             changes_.fetch_add(1, std::memory_order_release);
     }
+    // Takes the nodes of each shard's voters. Nothing is sent again for that, so it is no change.
+    void learn_replicas(std::vector<std::vector<NodeId>> by_shard) {
+        const std::lock_guard lock(mutex_);
+        replicas_ = std::move(by_shard);
+    }
+    [[nodiscard]] std::vector<std::vector<NodeId>> replicas() const {
+        const std::lock_guard lock(mutex_);
+        return replicas_;
+    }
     [[nodiscard]] bool all_have(Feature feature) const {
         return allows(level_.load(std::memory_order_relaxed), feature);
     }
@@ -76,7 +87,8 @@ class Peers {
 
   private:
     mutable std::mutex mutex_;
-    PeerMap peers_;  // guarded by mutex_
+    PeerMap peers_;                              // guarded by mutex_
+    std::vector<std::vector<NodeId>> replicas_;  // guarded by mutex_
     std::atomic<uint64_t> changes_{0};
     std::atomic<uint32_t> level_{kFeatureFloor};
 };

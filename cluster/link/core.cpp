@@ -91,7 +91,9 @@ void LinkCore::flush_class(TrafficClass traffic) {
 }
 
 bool LinkCore::pass_gate(TrafficClass traffic, std::size_t writes) {
-    if (traffic == TrafficClass::Bulk) return true;
+    const bool spare = options_.cadence != nullptr && !options_.cadence->lingers();
+    if (traffic == TrafficClass::Bulk || (spare && options_.pace.interval.count() == 0))
+        return true;
     Gate& each = gates_[index_of(traffic)];
     const std::lock_guard lock(each.mutex);
     const WriteTimer::Time now = WriteTimer::now();

@@ -28,6 +28,7 @@
 #include "cluster/link/wire/peer.h"
 #include "cluster/link/write_gate.h"
 #include "proto/base/bytes.h"
+#include "proto/base/cadence.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
 #include "proto/base/result.h"
@@ -109,6 +110,8 @@ struct LinkOptions {
     Self self{};
     uint32_t threads = 1;
     WritePace pace{};  // of consensus and of publishes, each by itself
+    // While this says that the node does not linger, the automatic interval is zero. May be null.
+    const Cadence* cadence = nullptr;
 
     // By class: consensus, publishes, bulk.
     std::array<QueueLimits, kTrafficClasses> queues = {{{std::size_t{16} << 20U, 65'536},

@@ -32,6 +32,7 @@ enum class Feature : uint32_t {
     KeptMessages = 18,     // ShardRules::KeptMessages, and the defaults of queues that go with it
     ClosedRights = 18,     // tombstones, the mark of a tenant, and grants that shards check
     Revisions = 18,        // of definitions, with the command ChangeDefinitions
+    JoinedPages = 18,      // one Replay has the retained messages of several shards
     UsageChanges = 18,     // nodes ask each other only for the changes of the tenants' usage
 };
 

@@ -1,6 +1,7 @@
 // Where groups are to be, and where they are.
 #include <algorithm>
 
+#include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
 
@@ -160,6 +161,17 @@ void MetaState::on(const EndRepair& body, MetaAnswer& /*answer*/) {
         std::erase_if(change_group(id)->repairing,
                       [&body](ReplicaId replica) { return node_of(replica) == body.node; });
     }
+}
+
+std::vector<std::vector<NodeId>> MetaState::voter_nodes() const {
+    std::vector<std::vector<NodeId>> by_shard;
+    for (const auto& [id, group] : groups_) {
+        if (!shard_of_group(id)) continue;
+        std::vector<NodeId>& nodes = by_shard.emplace_back();
+        for (const ReplicaId voter : group.configured.voters)
+            nodes.push_back(node_of(voter));
+    }
+    return by_shard;
 }
 
 }  // namespace quorate::cluster

@@ -81,6 +81,8 @@ class MetaState {
     // Null: unknown.
     [[nodiscard]] const MetaNode* node(NodeId id) const;
     [[nodiscard]] const MetaGroup* group(GroupId id) const;
+    // Returns the nodes of each shard's voters, by shard.
+    [[nodiscard]] std::vector<std::vector<NodeId>> voter_nodes() const;
     // The member that has this name and was not replaced; 0: none.
     [[nodiscard]] NodeId node_named(std::string_view name) const;
     // Never known, or known to be down.

@@ -144,6 +144,7 @@ link::LinkOptions link_options(const ClusterOptions& options) {
     links.seed = options.seed;
     links.threads = node.link_threads;
     links.pace = node.write_pace;
+    links.cadence = options.host.cadence;
     return links;
 }
 
@@ -432,6 +433,8 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
         if (standing() != NodeStanding::Serving) out_of_touch_at_.store(clock_.now());
         judge_disk(condition);
         tell_of_spare_capacity(condition);
+        if (std::exchange(replicas_as_of_, meta.applied) != meta.applied)
+            peers_.learn_replicas(meta.state->voter_nodes());
         watch_rollback();
     }
     host_->worker(worker).runner().at_next_tick([this, worker, count] { tick(worker, count + 1); });

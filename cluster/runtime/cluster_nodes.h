@@ -167,6 +167,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     const Exchange* exchange_ = nullptr;  // until a rollback is reported
     std::unique_ptr<Ingress> ingress_;
     std::optional<OtherNodes> others_;
+    LogIndex replicas_as_of_;  // of `meta`, in peers_; used on the worker of `meta`
     std::atomic<NodeControl*> answers_{nullptr};         // who answers questions,
     std::atomic<StateCuts*> cuts_{nullptr};              // those about backups,
     std::atomic<const BrokerAnswer*> brokers_{nullptr};  // and those of brokers

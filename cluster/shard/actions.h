@@ -190,10 +190,17 @@ struct DetachedResult {
     bool ended = false;  // the session is gone
 };
 
+// Bit N of each is for the Nth pick of the run.
+struct GroupPickResult {
+    uint64_t moved = 0;        // The message has left the group's queue.
+    uint64_t delivered = 0;    // It is in the member's queue already.
+    uint64_t outbox_full = 0;  // It stays, because the outbox has no room.
+};
+
 using CommandResult =
     std::variant<std::monostate, AttachResult, SubscribeResult, UnsubscribeResult, EnqueueResult,
                  EnqueueGroupResult, AckResult, OutboxPutResult, ReleaseResult, RetainResult,
-                 RouteResult, DetachedResult, ReplayResult>;
+                 RouteResult, DetachedResult, ReplayResult, GroupPickResult>;
 
 struct Answer {
     Lane lane;

@@ -110,6 +110,10 @@ constexpr auto kFields<ReplayResult> = [](auto& io, auto& c) {
 };
 
 template <>
+constexpr auto kFields<GroupPickResult> =
+    [](auto& io, auto& c) { io(c.moved, c.delivered, c.outbox_full); };
+
+template <>
 constexpr auto kFields<Answer> = [](auto& io, auto& c) {
     uint8_t version = kVersion;
     auto index = static_cast<uint8_t>(c.result.index());

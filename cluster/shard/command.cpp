@@ -211,9 +211,14 @@ constexpr auto kFields<EndSession> = shard_command(17, "end-session", [](auto& i
 });
 
 template <>
+constexpr auto kFields<MessagePick> =
+    [](auto& io, auto& c) { io(c.number, c.member, c.retain, c.after); };
+
+template <>
 constexpr auto kFields<GroupPick> = shard_command(18, "group-pick", [](auto& io, auto& c) {
-    io(c.group, c.number, c.member);
-    io.tail(c.retain, c.after);
+    io(c.group, c.first.number, c.first.member);
+    io.tail(c.first.retain, c.first.after, c.further);
+    io.require(c.further.size() < GroupPick::kRunMax);
 });
 
 template <>
@@ -234,7 +239,11 @@ constexpr auto kFields<Replay> = shard_command(20, "replay", [](auto& io, auto& 
     io.mark(kTenantsFollow, has_tenants);
     io.require(!has_tenants || !c.messages.empty());
     if (has_tenants) io.items(c.tenants, c.messages.size());
-    if (!io.marked(kAheadFollows, c.ahead)) io(c.next);
+    if (io.marked(kAheadFollows, c.ahead)) {
+        io.tail(c.fences);
+    } else {
+        io(c.next);
+    }
 });
 
 template <>

@@ -324,13 +324,22 @@ struct EndSession {
     std::optional<Unchanged> only_if{};
 };
 
-struct GroupPick {
-    std::string_view group;
+// Moves one queued message to one member.
+struct MessagePick {
     MessageNumber number;  // in the group's queue
     Destination member;    // Session or Connection
     bool retain = false;   // the message's flag
     // NotFound while this earlier message is queued.
     MessageNumber after{};
+};
+
+// A run of picks, which are applied in turn. The answer has the code of the first that fails.
+struct GroupPick {
+    static constexpr std::size_t kRunMax = 64;  // part of the stored format
+
+    std::string_view group;
+    MessagePick first;
+    std::vector<MessagePick> further{};  // from level 18
 };
 
 // A page of retained messages for a session that has subscribed. Taken from the first on, as many
@@ -353,6 +362,9 @@ struct Replay {
     std::vector<ShardId> ahead{};
     // As Enqueue::tenant, for each of the messages. It is empty if none has a tenant.
     std::vector<mqtt::TenantKey> tenants{};
+    // From level 18, if `ahead` joins the pages of several owners: those that the header does not
+    // name. One that is stale refuses the whole page.
+    std::vector<SourceFence> fences{};
 };
 
 // By an administrator: drops the oldest messages below `before` that may be dropped, kStep of

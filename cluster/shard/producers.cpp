@@ -52,16 +52,17 @@ LaneVerdict Producers::check(const CommandHeader& header) {
         last = std::max(last, header.number);
     }
     dirty_lanes_.insert(header.lane);
-    if (!header.fence) return LaneVerdict::Apply;
-    Term& heard = heard_[header.fence->source];
-    if (header.fence->term < heard && !mutated(RuleMutant::NoTermFence)) {
-        return LaneVerdict::StaleSource;
+    return !header.fence || hear(*header.fence) ? LaneVerdict::Apply : LaneVerdict::StaleSource;
+}
+
+bool Producers::hear(const SourceFence& fence) {
+    Term& heard = heard_[fence.source];
+    if (fence.term < heard && !mutated(RuleMutant::NoTermFence)) return false;
+    if (fence.term > heard) {
+        heard = fence.term;
+        dirty_heard_.insert(fence.source);
     }
-    if (header.fence->term > heard) {
-        heard = header.fence->term;
-        dirty_heard_.insert(header.fence->source);
-    }
-    return LaneVerdict::Apply;
+    return true;
 }
 
 // It may have been refused for its term the first time; told "applied" now, a deposed owner would

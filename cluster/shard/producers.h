@@ -35,6 +35,8 @@ class Producers {
   public:
     // Counts the number when the verdict is Apply or StaleSource.
     [[nodiscard]] LaneVerdict check(const CommandHeader& header);
+    // Remembers the source's term. Returns false if it has heard a later one.
+    [[nodiscard]] bool hear(const SourceFence& fence);
     [[nodiscard]] CommandNumber expected(const Lane& lane) const;
 
     // A limit refused the command that check() has just counted: whoever sends it again, because

@@ -557,6 +557,9 @@ class ShardState::Impl {
     [[nodiscard]] std::optional<LocalMember> local_member(const SharedGroup& group,
                                                           const Destination& member);
     [[nodiscard]] static bool has_window(const Session& session);
+    // `local` is the local_member() of the pick.
+    [[nodiscard]] AnswerCode move_picked(SharedGroup& group, const MessagePick& pick,
+                                         const std::optional<LocalMember>& local);
     // Takes over the reference to the body.
     void queue_picked(const LocalMember& member, const GroupMessage& message, bool retain);
     // Of a message that the home has picked for the session. True: the part has queued it.

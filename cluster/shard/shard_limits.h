@@ -25,7 +25,7 @@ enum class ShardRules : uint8_t {
     LayoutBounds,    // level 16: no fixed bound on repeat filters or retained bytes; timelines
     Isolation,       // level 16: groups obey the settings of their members
     PromptRemoval,   // level 16: the entries of a queue go as soon as all are acknowledged
-    KeptMessages,    // level 18: what was acknowledged is kept, and full queues refuse instead
+    KeptMessages,    // level 18: full queues refuse and keep what was acknowledged; runs of picks
 };
 
 // What every leader proposes once the cluster has this build's feature level.

@@ -313,27 +313,42 @@ void ShardState::Impl::drop_group_messages(SharedGroup& group, DropReason reason
 
 void ShardState::Impl::on(const GroupPick& body) {
     SharedGroup* group = groups_.find(body.group);
-    const bool there = group != nullptr && group->find(body.member) != nullptr &&
-                       group->messages.contains(body.number) &&
-                       !group->messages.contains(body.after);
-    if (!there) {
-        answer(AnswerCode::NotFound);
-        return;
+    if (group == nullptr) return answer(AnswerCode::NotFound);
+    AnswerCode code = AnswerCode::Applied;
+    GroupPickResult result;
+    const MessagePick* previous = nullptr;
+    std::optional<LocalMember> local;
+    for (std::size_t at = 0; at <= body.further.size(); ++at) {
+        const MessagePick& pick = at == 0 ? body.first : body.further[at - 1];
+        // A part has few members, so most picks repeat the one before.
+        if (previous == nullptr || previous->member != pick.member)
+            local = local_member(*group, pick.member);
+        previous = &pick;
+        const AnswerCode own = move_picked(*group, pick, local);
+        const uint64_t bit = uint64_t{1} << at;
+        if (own == AnswerCode::Applied) result.moved |= bit;
+        if (own == AnswerCode::Applied && local) result.delivered |= bit;
+        if (own == AnswerCode::LimitExceeded) result.outbox_full |= bit;
+        if (code == AnswerCode::Applied) code = own;
     }
-    if (const auto local = local_member(*group, body.member)) {
-        if (!has_window(*local->session)) return answer(AnswerCode::NotFound);
-        queue_picked(*local, *groups_.take(*group, body.number, Ending::moved(), *batch_),
-                     body.retain);
-        EnqueueGroupResult result;
-        result.delivered = true;
-        return answer(AnswerCode::Applied, result);
+    answer(code, result);
+}
+
+AnswerCode ShardState::Impl::move_picked(SharedGroup& group, const MessagePick& pick,
+                                         const std::optional<LocalMember>& local) {
+    if (group.find(pick.member) == nullptr || !group.messages.contains(pick.number) ||
+        group.messages.contains(pick.after) || (local && !has_window(*local->session))) {
+        return AnswerCode::NotFound;
     }
-    if (!outbox_.takes_pick(body.member, group->messages.at(body.number).bytes)) {
-        answer(AnswerCode::LimitExceeded);
-        return;
+    if (!local && !outbox_.takes_pick(pick.member, group.messages.at(pick.number).bytes))
+        return AnswerCode::LimitExceeded;
+    const GroupMessage message = *groups_.take(group, pick.number, Ending::moved(), *batch_);
+    if (local) {
+        queue_picked(*local, message, pick.retain);
+    } else {
+        put_picked(group, message, pick.member);
     }
-    put_picked(*group, *groups_.take(*group, body.number, Ending::moved(), *batch_), body.member);
-    answer(AnswerCode::Applied);
+    return AnswerCode::Applied;
 }
 
 void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& message,

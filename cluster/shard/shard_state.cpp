@@ -238,7 +238,8 @@ ReplayResult ShardState::Impl::duplicate_replay(const Replay& body) const {
     const bool same = left != session->durable->replays.end() && left->second.id == body.id;
     if (same) again.left = left->second;
     // The position does not tell whether such a page was taken.
-    again.full = same && !body.ahead.empty() && !left->second.came_ahead(body.ahead.front());
+    const auto came = [&left](ShardId shard) { return left->second.came_ahead(shard); };
+    again.full = same && !std::ranges::all_of(body.ahead, came);
     if (!same) again.then = owed_after(*session, body.filter);
     return again;
 }

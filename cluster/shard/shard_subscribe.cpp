@@ -333,7 +333,16 @@ bool ShardState::is_only_replay(SessionId id) const {
 
 void ShardState::Impl::on(const Replay& body) {
     const auto unknown = [this](ShardId shard) { return shard.value() >= identity_.layout.shards; };
-    if (std::ranges::any_of(body.ahead, unknown)) return answer(AnswerCode::Malformed);
+    const auto is_void = [&](const SourceFence& fence) {
+        return unknown(fence.source) || fence.term == Term();
+    };
+    if (std::ranges::any_of(body.ahead, unknown) || std::ranges::any_of(body.fences, is_void))
+        return answer(AnswerCode::Malformed);
+    for (const SourceFence& fence : body.fences) {
+        if (mutated(RuleMutant::JoinedPageUnfenced) || producers_.hear(fence)) continue;
+        ++counters_.commands_stale;
+        return answer(AnswerCode::StaleSource);
+    }
     Session* session = sessions_.find(body.session);
     const PendingReplay* owed = nullptr;
     if (session != nullptr && session->durable) {

@@ -163,9 +163,12 @@ GroupMember GroupMember::read(RecordReader& in) {
     return out;
 }
 
+std::string_view hashed_levels(std::string_view topic, const ShardLayout& layout) {
+    return layout.topic_hash_levels != 0 ? first_levels(topic, layout.topic_hash_levels) : topic;
+}
+
 ShardId shard_of_topic(std::string_view topic, const ShardLayout& layout) {
-    if (layout.topic_hash_levels != 0) topic = first_levels(topic, layout.topic_hash_levels);
-    return shard_of(topic, layout.shards);
+    return shard_of(hashed_levels(topic, layout), layout.shards);
 }
 
 std::optional<ShardId> shard_of_filter(std::string_view filter, const ShardLayout& layout) {

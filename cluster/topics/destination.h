@@ -88,6 +88,8 @@ struct ShardLayout {
     uint32_t topic_hash_levels = 0;  // 0: the whole topic chooses the shard
 };
 
+// Returns the start of the topic that chooses its shard.
+[[nodiscard]] std::string_view hashed_levels(std::string_view topic, const ShardLayout& layout);
 // Requires of all three: layout.shards > 0.
 [[nodiscard]] ShardId shard_of_topic(std::string_view topic, const ShardLayout& layout);
 // The one shard that owns every topic the filter can match, or none: a filter for `wildcards`.

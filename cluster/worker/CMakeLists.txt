@@ -10,7 +10,8 @@ target_sources(cluster_worker PRIVATE
     leader/shared_flights.cpp leader/shared_leader.cpp leader/spread_leader.cpp
     leader/user_tally.cpp leader/wildcards_runner.cpp leadership_rounds.cpp publish/copy_desk.cpp
     publish/live_relay.cpp publish/match_history.cpp publish/node_routes.cpp publish/owner.cpp
-    publish/part_chooser.cpp publish/resend_order.cpp publish/sequencer.cpp publish/spread_gate.cpp
+    publish/part_chooser.cpp publish/part_plan.cpp publish/resend_order.cpp publish/sequencer.cpp
+    publish/spread_gate.cpp
     publish/stream_desk.cpp publish/transfer_drain.cpp retained_replayer.cpp
     services/body_cache.cpp services/lane_pacer.cpp services/worker_lanes.cpp standalone_worker.cpp
     survey_responder.cpp worker_mode.cpp worker_nodes.cpp worker_router.cpp)

@@ -75,6 +75,7 @@ bool RetainedReplayer::after_flush() {
             read_page(scan.query);
         }
     }
+    replay_joined();
     return true;
 }
 
@@ -128,13 +129,53 @@ void RetainedReplayer::read_ahead(const RetainedQuery& query) {
     const std::size_t read = page.messages.size();
     if (!cut_page(query, page)) return;
     if (page.messages.size() != read) return send_back(query, false);
-    if (read != 0) return replay(query, std::move(page), std::move(covered));
-    services_.outbound().pages(query.from).push_back(std::move(page));
+    if (read == 0) return services_.outbound().pages(query.from).push_back(std::move(page));
+    if (!join(query, page)) replay(query, std::move(page), std::move(covered));
+}
+
+// A joined page must not wait in the pacer, which could withdraw it for one owner only. So it stays
+// small, and is made only while no older message of its topics can be waiting there (G4).
+bool RetainedReplayer::join(const RetainedQuery& query, RetainedPage& page) {
+    const RetainedQuery::Durable& asked = *query.durable;
+    const uint64_t bytes_max = services_.exchange().fan_out().paced_from;
+    uint64_t bytes = 0;
+    for (const SharedBytes& flat : page.messages)
+        bytes += flat.size();
+    if (query.whole_worker || bytes >= bytes_max || !services_.mode().has(Feature::JoinedPages) ||
+        services_.lanes().waiting(group_of(asked.shard)).commands != 0) {
+        return false;
+    }
+    joining_bytes_ += bytes;
+    const auto [open, is_first] = open_pages_.try_emplace(
+        {query.from, asked.shard, asked.session, asked.replay, asked.filter}, joining_.size());
+    JoinedPage* const last = is_first ? nullptr : &joining_[open->second];
+    // The session recognizes a shard that was asked for twice only in a page of its own.
+    const auto has_shard = [shard = query.at.shard](const JoinedPage& each) {
+        return each.query.at.shard == shard ||
+               std::ranges::contains(each.others, shard, &JoinedQuery::shard);
+    };
+    if (last == nullptr || has_shard(*last) || last->bytes + bytes >= bytes_max ||
+        last->page.messages.size() + page.messages.size() > query.room) {
+        open->second = joining_.size();
+        joining_.push_back({query, std::move(page), {}, bytes});
+        return true;
+    }
+    std::ranges::move(page.messages, std::back_inserter(last->page.messages));
+    last->others.push_back({query.token, query.at.shard});
+    last->bytes += bytes;
+    return true;
+}
+
+void RetainedReplayer::replay_joined() {
+    open_pages_.clear();
+    joining_bytes_ = 0;
+    for (JoinedPage& each : std::exchange(joining_, {}))
+        replay(each.query, std::move(each.page), {each.query.at.shard}, std::move(each.others));
 }
 
 void RetainedReplayer::read_page(const RetainedQuery& query) {
     const bool batched = is_batched(query);
-    if (batched && batched_bytes_ >= kBatchedBytesMax) return ask_later(query);
+    if (batched && batched_bytes_ + joining_bytes_ >= kBatchedBytesMax) return ask_later(query);
     if (query.kind == RetainedQuery::Kind::Ahead) return read_ahead(query);
     if (query.kind == RetainedQuery::Kind::SmallPage &&
         !runners_.shard_runner(query.at.shard)
@@ -183,7 +224,7 @@ void RetainedReplayer::read_page(const RetainedQuery& query) {
 }
 
 void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
-                              std::vector<ShardId> ahead) {
+                              std::vector<ShardId> ahead, std::vector<JoinedQuery> joined) {
     LanePacer::Command paced;
     paced.group = group_of(query.durable->shard);
     // This worker leads the shard that it speaks for.
@@ -196,7 +237,7 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
         // The pages of many new subscribers may wait here, with the same message.
         if (outbound.is_large(flat.text())) flat = outbound.payloads().share(flat.text());
         const mqtt::MessageView message = *mqtt::decode_message(flat.text());
-        paced.keys.push_back(WorkerLanes::topic_key(message.topic));
+        if (joined.empty()) paced.keys.push_back(WorkerLanes::topic_key(message.topic));
         paced.bytes += flat.size();
         if (const mqtt::TenantKey tenant = services_.tenant_of(message);
             tenant != mqtt::TenantKey::None) {
@@ -210,11 +251,17 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
     paced_bytes_ += paced_bytes;
     const uint64_t batched_bytes = is_batched(query) ? paced.bytes : 0;
     batched_bytes_ += batched_bytes;
+    std::vector<SourceFence> fences;
+    for (const JoinedQuery& other : joined) {
+        ahead.push_back(other.shard);
+        if (const auto fence = host_.page_fence(other.shard)) fences.push_back(*fence);
+    }
     const uint64_t id = next_replay_++;
     paced.token = lane_token(LaneUser::Replay, id);
     paced.send = [&lanes = services_.lanes(), token = paced.token, asked = *query.durable,
                   fence = host_.page_fence(owner), messages = page.messages, next = page.next,
-                  shards = std::move(ahead), owners = std::move(tenants)] {
+                  shards = std::move(ahead), owners = std::move(tenants),
+                  others = std::move(fences)] {
         Replay command;
         command.session = asked.session;
         command.filter = asked.filter;
@@ -222,6 +269,7 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
         command.from = {asked.from.shard, asked.from.after};
         command.ahead = shards;
         command.tenants = owners;
+        command.fences = others;
         if (next && shards.empty()) command.next = Replay::Position{next->shard, next->after};
         for (const SharedBytes& flat : messages)
             command.messages.push_back(flat.text());
@@ -236,7 +284,8 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
                                         query.filter,
                                         paced_bytes,
                                         batched_bytes,
-                                        query.kind == RetainedQuery::Kind::Ahead});
+                                        query.kind == RetainedQuery::Kind::Ahead,
+                                        std::move(joined)});
 }
 
 RetainedReplayer::ReplayUnderWay* RetainedReplayer::replay_to(ShardId shard) {
@@ -286,6 +335,7 @@ void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
     paced_bytes_ -= found->second.paced_bytes;
     batched_bytes_ -= found->second.batched_bytes;
     const bool ahead = found->second.ahead;
+    const std::vector<JoinedQuery> joined = std::move(found->second.joined);
     replays_.erase(found);
     for (const ReplayUnderWay::Live& live : behind) {
         if (live.message.empty()) {
@@ -298,15 +348,12 @@ void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
         host_.send_live(to, live.owner, *message);
         if (live.token != 0) owner_.on_taken({live.token, 0, mqtt::ReasonCode::Success});
     }
-    if (answer.code == AnswerCode::StaleSource) {  // to be read where the shard is led now
-        page.messages.clear();
-        page.next = at;
-        services_.outbound().pages(from).push_back(std::move(page));
-        return;
-    }
-    page.noted = true;
+    page.messages.clear();
+    const bool stale = answer.code == AnswerCode::StaleSource;  // to be read where it is led now
+    page.noted = !stale;
     // Without a result nothing is owed any more: the subscription has ended, or was made anew.
     if (!ahead) page.next.reset();
+    if (stale) page.next = at;
     if (const auto* result = std::get_if<ReplayResult>(&answer.result)) {
         if (result->left && !ahead)
             page.next = RetainedCursor{result->left->shard, result->left->after};
@@ -314,8 +361,13 @@ void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
         page.then = result->then;
         page.output = result->output;
     }
-    page.messages.clear();
-    services_.outbound().pages(from).push_back(std::move(page));
+    services_.outbound().pages(from).push_back(page);
+    page.output.live_copies = 0;  // The loop adds them up.
+    for (const JoinedQuery& other : joined) {
+        page.token = other.token;
+        if (stale) page.next = RetainedCursor{other.shard, {}};
+        services_.outbound().pages(from).push_back(page);
+    }
 }
 
 }  // namespace quorate::cluster

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
+#include <tuple>
 #include <vector>
 
 #include "cluster/worker/publish/owner.h"
@@ -34,6 +36,11 @@ class ReplayHost {
 
 class RetainedReplayer {
   public:
+    // A query whose messages travel in the page of another one.
+    struct JoinedQuery {
+        uint64_t token = 0;
+        ShardId shard;
+    };
     // A page on its way into the queue of a durable session. QoS 0 for sessions of that shard waits
     // until the page is there: it needs no commit, and would overtake an older value (G4).
     struct ReplayUnderWay {
@@ -51,6 +58,7 @@ class RetainedReplayer {
         uint64_t paced_bytes = 0;
         uint64_t batched_bytes = 0;
         bool ahead = false;
+        std::vector<JoinedQuery> joined{};
     };
 
     RetainedReplayer(ReplayHost& host, WorkerServices& services, const RunnerTable& runners,
@@ -85,8 +93,20 @@ class RetainedReplayer {
         uint64_t payload = 0;
     };
 
+    // The shards that one replay has read ahead in this turn.
+    struct JoinedPage {
+        RetainedQuery query;  // the first
+        RetainedPage page;
+        std::vector<JoinedQuery> others{};
+        uint64_t bytes = 0;
+    };
+    using JoinKey = std::tuple<PortRef, ShardId, SessionId, ReplayId, std::string>;
+
     void read_page(const RetainedQuery& query);
     void read_ahead(const RetainedQuery& query);
+    // Keeps one shard's page until the end of after_flush(). Returns false if it has to go alone.
+    [[nodiscard]] bool join(const RetainedQuery& query, RetainedPage& page);
+    void replay_joined();
     // Ends the page before a value whose live message has not left. Returns false if that is the
     // page's first value; the query then waits in scans_.
     [[nodiscard]] bool cut_page(const RetainedQuery& query, RetainedPage& page);
@@ -94,7 +114,8 @@ class RetainedReplayer {
     // Answers with an empty page that continues where the query began.
     void send_back(const RetainedQuery& query, bool full);
     void ask_later(const RetainedQuery& query) { send_back(query, true); }
-    void replay(const RetainedQuery& query, RetainedPage&& page, std::vector<ShardId> ahead = {});
+    void replay(const RetainedQuery& query, RetainedPage&& page, std::vector<ShardId> ahead = {},
+                std::vector<JoinedQuery> joined = {});
 
     ReplayHost& host_;
     WorkerServices& services_;
@@ -103,9 +124,12 @@ class RetainedReplayer {
     uint64_t next_replay_ = 0;
     std::vector<Scan> scans_;                     // bounded by the pages that loops wait for
     std::map<uint64_t, ReplayUnderWay> replays_;  // bounded likewise
-    uint64_t behind_replays_ = 0;                 // bytes of the messages that wait for pages
-    uint64_t paced_bytes_ = 0;                    // bytes of the paced pages in replays_
-    uint64_t batched_bytes_ = 0;                  // bytes of the batched pages in replays_
+    std::vector<JoinedPage> joining_;             // empty outside after_flush()
+    std::map<JoinKey, std::size_t> open_pages_;   // each replay's last page in joining_
+    uint64_t joining_bytes_ = 0;
+    uint64_t behind_replays_ = 0;  // bytes of the messages that wait for pages
+    uint64_t paced_bytes_ = 0;     // bytes of the paced pages in replays_
+    uint64_t batched_bytes_ = 0;   // bytes of the batched pages in replays_
 };
 
 }  // namespace quorate::cluster

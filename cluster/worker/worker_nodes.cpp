@@ -352,7 +352,8 @@ bool WorkerNodes::choose_part(GroupPublish& publish) {
     const uint64_t topic = *strategy == SharedStrategy::HashTopic ? hash64(message->topic) : 0;
     auto hash = hash_of(*strategy, {message->publisher, topic});
     if (!hash && keeps_order(publish.group.parts)) hash = 0;
-    const auto choice = parts_.choose(publish.group, hash, now());
+    const auto choice = parts_.choose(publish.group, hash, now(),
+                                      hash64(hashed_levels(message->topic, services_.layout())));
     if (!choice || choice->shard.value() >= services_.layout().shards) return true;
     // By way of the home it would overtake those of its hash that wait.
     if (publish.ticket != 0 && !may_enqueue(choice->shard)) return !hash;
@@ -560,6 +561,12 @@ void WorkerNodes::send_route(GroupId holder, const NodeRoutes::Change& change) {
 void WorkerNodes::announce() {
     next_announcement_ = now() + kAnnounceEvery;
     parts_.forget_unused(now());
+    if (parts_.in_use()) {
+        ShardPlaces places{others_.self, {}, others_.peers.replicas()};
+        for (ShardId shard; shard.value() < services_.layout().shards; shard = shard.next())
+            places.leaders.push_back(others_.leaders.at(group_of(shard)).node);
+        parts_.set_places(std::move(places));
+    }
     spread_gate_.forget_unused(now());
     if (led_.empty()) return;
     const std::string item = encode_announcement({led_.begin(), led_.end()});

@@ -531,9 +531,9 @@ void SharedLeader::on_own_answer(const Answer& answer, const ShardState& state) 
         return look_at(*dropped.mapped());
     }
     const auto asked = proposed_.extract(answer.token);
+    if (!asked) return on_run(answer);
     const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
     const bool delivered = result != nullptr && result->delivered;
-    if (!asked) return on_pick(answer.token, answer.code, delivered);
     if (const auto pick = picks_.extract(answer.token)) {
         Group& to = *pick.mapped().group;
         const bool picked =
@@ -975,6 +975,7 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         trim(*to, state, leader_now);
         if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
         const Status picked = pick(*to, state, leader_now);
+        propose_run();
         if (!picked.ok()) to->unreadable = true;
         keep_worse(result, picked);
         if (!to->barriers.empty()) answer_barriers(*to, state);
@@ -1034,10 +1035,11 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
                 if (number != next) return false;
                 const auto member = pick_member(group, message, leader_now);
                 waits = !member;
-                if (member) propose_pick(group, number, *member, message.retain);
+                if (member) add_pick(group, number, *member, message.retain, state);
                 return false;
             };
             if (ends()) {
+                propose_run();
                 ++group.dropping;
                 dropping_[next_pick_] = &group;
                 propose_(DropDenied{group.name, next, !nobody}, next_pick_++);
@@ -1083,7 +1085,7 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
                 if (group.more) return false;
                 const auto member = pick_member(group, message, leader_now);
                 if (!member) return false;
-                propose_pick(group, number, *member, message.retain);
+                add_pick(group, number, *member, message.retain, state);
             }
             group.picked = number;
             ++read;
@@ -1093,17 +1095,49 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     return status.ok() && any_denied ? pick_denied(group, state, leader_now) : status;
 }
 
-void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member,
-                                bool retain) {
+void SharedLeader::add_pick(Group& group, MessageNumber number, const GroupMember& member,
+                            bool retain, const ShardState& state) {
     ++group.consumed;
-    const uint64_t token = next_pick_++;
-    picks_[token] = {&group, number, member.member};
+    picks_[next_pick_++] = {&group, number, member.member};
     const auto at = group.picking.insert(number).first;
     // If the pick before it finds no room, this one must not overtake it (G15).
     const bool follows = at != group.picking.begin() && keeps_order(group);
-    propose_(GroupPick{group.name, number, member.member, retain,
-                       follows ? *std::prev(at) : MessageNumber()},
-             token);
+    const MessagePick pick{number, member.member, retain,
+                           follows ? *std::prev(at) : MessageNumber()};
+    if (run_) {
+        run_->further.push_back(pick);
+    } else {
+        run_ = GroupPick{group.name, pick};
+    }
+    if (run_->further.size() + 1 == GroupPick::kRunMax ||
+        !state.limits().has(ShardRules::KeptMessages)) {
+        propose_run();
+    }
+}
+
+void SharedLeader::propose_run() {
+    if (!run_) return;
+    const auto picks = static_cast<uint32_t>(run_->further.size() + 1);
+    const uint64_t token = next_pick_ - picks;
+    picks_.at(token).run = picks;
+    propose_(*std::exchange(run_, std::nullopt), token);
+}
+
+void SharedLeader::on_run(const Answer& answer) {
+    const auto first = picks_.find(answer.token);
+    if (first == picks_.end()) return;
+    const uint32_t picks = first->second.run;
+    // Without a result, the command was refused as a whole.
+    const auto* result = std::get_if<GroupPickResult>(&answer.result);
+    for (uint32_t at = 0; at < picks; ++at) {
+        const auto is_in = [at](uint64_t bits) { return (bits >> at & 1U) != 0; };
+        AnswerCode code = answer.code;
+        if (result != nullptr) {
+            code = is_in(result->outbox_full) ? AnswerCode::LimitExceeded : AnswerCode::NotFound;
+            if (is_in(result->moved)) code = AnswerCode::Applied;
+        }
+        on_pick(answer.token + at, code, result != nullptr && is_in(result->delivered));
+    }
 }
 
 void SharedLeader::on_pick(uint64_t token, AnswerCode code, bool delivered) {

@@ -178,8 +178,8 @@ class SharedLeader {
     void on_command(uint32_t token, const Answer& answer, const ShardState& state);
     // A command that was given to Propose was applied.
     void on_own_answer(const Answer& answer, const ShardState& state);
-    // A proposed pick was applied. One that was refused left its message in the queue.
-    // `delivered`: see EnqueueGroupResult.
+    // A proposed pick was applied. One that was refused left its message in the queue. The picks of
+    // a run have consecutive tokens. `delivered`: see GroupPickResult.
     void on_pick(uint64_t token, AnswerCode code, bool delivered = false);
     // The shard's outbox may have room again.
     void outbox_moved();
@@ -216,6 +216,7 @@ class SharedLeader {
         Group* group = nullptr;
         MessageNumber number;  // 0: it travels with its message
         Destination member;
+        uint32_t run = 1;  // In the first pick of a command, this counts all of its picks.
     };
     struct Asked {
         GroupPublish publish;  // to forward, when no durable member is left by then
@@ -292,7 +293,11 @@ class SharedLeader {
     void drop(DropReason reason, std::string_view group, uint64_t count = 1) {
         drops_.drop(reason, discarded(share_filter_of(group), count));
     }
-    void propose_pick(Group& group, MessageNumber number, const GroupMember& member, bool retain);
+    // Adds the pick to run_. Call propose_run() before anything else takes a token.
+    void add_pick(Group& group, MessageNumber number, const GroupMember& member, bool retain,
+                  const ShardState& state);
+    void propose_run();
+    void on_run(const Answer& answer);
     // What waits in memory for a member goes to the replicated queue, now that there is one.
     void commit_waiting(Group& group, const ShardState& state);
     void commit_own(Group& group, const SharedBytes& message, const ShardState& state);
@@ -323,6 +328,7 @@ class SharedLeader {
     std::unordered_map<uint64_t, Ahead> ahead_;                  // by publisher
     uint32_t next_asked_ = 0;
     std::unordered_map<uint64_t, Pick> picks_;
+    std::optional<GroupPick> run_;  // the newest picks, until they are proposed
     std::unordered_map<uint64_t, Group*> dropping_;
     bool any_outbox_full_ = false;
     bool any_returning_ = false;

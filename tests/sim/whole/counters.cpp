@@ -40,6 +40,8 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "backlogs of parts that lag",
     "backlogs of parts that have stalled",
     "backlogs that a home asked a part to return",
+    "commands with a run of picks",
+    "pages with the retained messages of several shards",
     "takeovers with messages in flight",
     "packet identifiers in flight across their wrap and a fail-over",
     "will delays across a fail-over",

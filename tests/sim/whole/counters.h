@@ -44,6 +44,8 @@ enum class Count : uint8_t {
     PartLagged,
     PartStalled,
     PartAsked,
+    PickRuns,
+    JoinedPages,
     TakenOverInFlight,
     PacketIdWrapped,
     WillDelayFailedOver,

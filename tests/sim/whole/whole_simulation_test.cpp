@@ -106,7 +106,8 @@ TEST_CASE("the parts of spread groups take, refuse and return messages, and lose
     Counts counts;
     const auto covered = [&counts] {
         return counts[Count::PartTook] > 0 && counts[Count::PartRefused] > 0 &&
-               counts[Count::PartStalled] > 0 && counts[Count::PartAsked] > 0;
+               counts[Count::PartStalled] > 0 && counts[Count::PartAsked] > 0 &&
+               counts[Count::PickRuns] > 0;
     };
     for (uint64_t seed = 1; seed <= 60 && !covered(); ++seed) {
         const Plan plan = draw_backlog_plan(seed);
@@ -117,6 +118,18 @@ TEST_CASE("the parts of spread groups take, refuse and return messages, and lose
         counts.add(outcome.counts);
     }
     CHECK(covered());
+}
+
+TEST_CASE("durable sessions get the retained messages of several shards in one page", "[R-4]") {
+    constexpr uint64_t kPages = 3;
+    Counts counts;
+    for (uint64_t seed = 1; seed <= 60 && counts[Count::JoinedPages] < kPages; ++seed) {
+        const Outcome outcome = simulate(draw_plan(seed, 10));
+        INFO(seed);
+        CHECK(outcome.violation == "");
+        counts.add(outcome.counts);
+    }
+    CHECK(counts[Count::JoinedPages] >= kPages);
 }
 
 TEST_CASE("a run of a whole cluster is the same each time") {

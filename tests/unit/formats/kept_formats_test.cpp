@@ -52,6 +52,32 @@ TEST_CASE("Holds, marks and kept policies keep their bytes", "[formats]") {
     CHECK(marks == std::vector{OutboxMark::Rejected});
 }
 
+TEST_CASE("A run of picks and a joined page keep their bytes", "[formats]") {
+    RecordedShard shard;
+    shard.add("SetLimits", SetLimits{{.outbox_entries_max = 4}});
+    const Destination member = Destination::to_session(ShardId(0), SessionId(7));
+    shard.add("Route",
+              Route{"$share/g/t/#", member, mqtt::QoS::AtLeastOnce, false, RouteSerial(1)});
+    for (int i = 0; i < 5; ++i)
+        REQUIRE(offer(shard, kJobs) == AnswerCode::Applied);
+    const auto pick = [&member](uint64_t number, uint64_t after = 0) {
+        return MessagePick{MessageNumber(number), member, true, MessageNumber(after)};
+    };
+    // The second is not queued, the third would overtake, and the outbox takes only two picks.
+    shard.add("GroupPick", GroupPick{kJobs, pick(1), {pick(9), pick(3, 2), pick(2, 1), pick(4)}});
+    const Answer answer = shard.actions.answers.at(0);
+    CHECK(answer.code == AnswerCode::NotFound);
+    CHECK(std::get<GroupPickResult>(answer.result).moved == 0b01001);
+    CHECK(std::get<GroupPickResult>(answer.result).outbox_full == 0b10000);
+    CHECK(shard.state.group_queue(kJobs).first == MessageNumber(3));
+    Replay page;
+    page.filter = "t/#";
+    page.ahead = {ShardId(0), ShardId(1)};
+    page.fences = {{ShardId(1), Term(2)}};
+    shard.add("Replay", page);
+    check_golden("level18/run_commands.txt", shard.lines);
+}
+
 TEST_CASE("Only a queue that is over half full keeps its policy, and only until one is chosen",
           "[G18]") {
     RecordedShard shard;

@@ -135,7 +135,7 @@ TEST_CASE("Timelines, denials and barriers of level 16 keep their bytes", "[form
     HistoryReply page;
     page.page.timelines = *std::get<AttachResult>(decode_answer(attached).value().result).timelines;
     const Destination member = Destination::to_session(ShardId(0), SessionId(1));
-    shard.add("GroupPick", GroupPick{"g/t", MessageNumber(2), member, false, MessageNumber(1)});
+    shard.add("GroupPick", GroupPick{"g/t", {MessageNumber(2), member, false, MessageNumber(1)}});
     shard.add("OutboxReturn", OutboxReturn{{OutboxTargetKind::Node, {}, Incarnation(1)},
                                            {OutboxNumber(1)},
                                            ReturnCause::Denied});

@@ -157,8 +157,8 @@ void add_message_commands(GoldenLines& lines, std::string_view message) {
     add_command(lines, "EnqueueGroup.source", group);
     add_command(lines, "GroupPick", make<GroupPick>([&](auto& v) {
                     v.group = "g/b";
-                    v.number = MessageNumber(32);
-                    v.member = Destination::to_session(ShardId(5), SessionId(6));
+                    v.first.number = MessageNumber(32);
+                    v.first.member = Destination::to_session(ShardId(5), SessionId(6));
                 }));
 
     Ack ack;

@@ -174,8 +174,7 @@ void script_topics(ScriptedShard& shard) {
     }));
     shard.run(make<GroupPick>([&](auto& v) {
         v.group = "g/d";
-        v.number = std::get<EnqueueGroupResult>(first).number;
-        v.member = member;
+        v.first = {std::get<EnqueueGroupResult>(first).number, member};
     }));
 }
 

@@ -41,7 +41,7 @@ void record_part(RecordedShard& shard, const std::string& group) {
     enqueue.for_part = true;
     for (const char* name : {"EnqueueGroup.1", "EnqueueGroup.2", "EnqueueGroup.3"})
         shard.add(name, enqueue);
-    shard.add("GroupPick.retain", GroupPick{group, MessageNumber(1), own.destination, true});
+    shard.add("GroupPick.retain", GroupPick{group, {MessageNumber(1), own.destination, true}});
     shard.add("ReturnBacklog", ReturnBacklog{group, 1});
 }
 

@@ -138,7 +138,7 @@ TEST_CASE("A queue's part and the outbox entries of level 17 keep their bytes", 
         enqueue.for_part = true;
         shard.add(flat == &tried ? "EnqueueGroup.tried" : "EnqueueGroup", enqueue);
     }
-    shard.add("GroupPick", GroupPick{group, MessageNumber(1), worker});
+    shard.add("GroupPick", GroupPick{group, {MessageNumber(1), worker}});
     const OutboxTarget node{OutboxTargetKind::Node, {}, sample_connection().incarnation};
     shard.add("OutboxReturn", OutboxReturn{node, {OutboxNumber(1)}, ReturnCause::Unacknowledged});
 

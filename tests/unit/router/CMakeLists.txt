@@ -8,6 +8,7 @@ target_sources(router_test_1 PRIVATE
     transfer_drain_test.cpp user_tally_test.cpp witness_test.cpp)
 target_sources(router_test_2 PRIVATE
     kept_qos0_test.cpp leaders_test.cpp match_history_test.cpp migration_test.cpp owner_test.cpp
-    read_errors_test.cpp resend_order_test.cpp session_feed_test.cpp shared_nodes_test.cpp)
+    part_plan_test.cpp read_errors_test.cpp resend_order_test.cpp session_feed_test.cpp
+    shared_nodes_test.cpp)
 add_subdirectory(nodes)
 target_sources(router_test_1 PRIVATE connector_batcher_test.cpp)

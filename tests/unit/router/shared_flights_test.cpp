@@ -91,7 +91,10 @@ struct Setup {
         ShardId(0),
         node.router,
         {},
-        [this](const CommandBody&, uint64_t) { ++picks_proposed; },
+        [this](const CommandBody& body, uint64_t) {
+            const auto* run = std::get_if<GroupPick>(&body);
+            picks_proposed += run != nullptr ? 1 + run->further.size() : 1;
+        },
         [this](const OutboxTarget&, OutboxNumber number, HandedOver) { done.push_back(number); },
         [] { return ClusterTime(); }};
 };

@@ -337,6 +337,53 @@ TEST_CASE("A refused pick leaves its message to be picked again", "[R-5]") {
     CHECK(setup.picks[4].number == MessageNumber(1));
 }
 
+TEST_CASE("One command hands out a run of messages, unless older nodes have to read it", "[R-5]") {
+    constexpr std::size_t kQueued = GroupPick::kRunMax + 6;
+    const bool upgraded = GENERATE(false, true);
+    ShardOptions shard = Setup::pacing();
+    shard.rules = upgraded ? kShardRules : kFloorShardRules;
+    Setup setup({}, nullptr, shard);
+    const AttachResult session = setup.node.attach("c", 1);
+    const Destination durable = Destination::to_session(ShardId(0), session.session);
+    setup.node.member(kFilter, durable, 1);
+    const std::string message = flat("t", "m");
+    for (std::size_t i = 0; i < kQueued; ++i)
+        setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, message, {}}, false);
+    setup.has_room(durable, kQueued);
+    setup.work();
+    REQUIRE(setup.picks.size() == kQueued);
+    CHECK(setup.proposed.size() == (upgraded ? 2 : kQueued));
+    // The group has one member, so no pick may overtake the one before it (G15).
+    for (std::size_t at = 0; at < kQueued; ++at)
+        CHECK(setup.picks[at].after == MessageNumber(at));
+}
+
+TEST_CASE("Each pick of a run that is refused gives its member's room back", "[R-5]") {
+    Setup setup;
+    const AttachResult session = setup.node.attach("c", 1);
+    const Destination durable = Destination::to_session(ShardId(0), session.session);
+    setup.node.member(kFilter, durable, 1);
+    const std::string message = flat("t", "m");
+    for (int i = 0; i < 5; ++i)
+        setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, message, {}}, false);
+    setup.has_room(durable, 3);
+    setup.work();
+    REQUIRE(setup.picks.size() == 3);
+    Answer answer;
+    answer.token = setup.tokens.at(0);
+    answer.code = AnswerCode::NotFound;
+    const bool first_moved = GENERATE(false, true);
+    if (first_moved) {
+        setup.node.shard.apply(Harness::leader_header(), GroupPick{kGroup, setup.picks[0]}, false);
+        answer.result = GroupPickResult{.moved = 1};
+    }
+    setup.picks.clear();
+    setup.leader.on_own_answer(answer, setup.node.shard.state());
+    setup.work();
+    REQUIRE(setup.picks.size() == (first_moved ? 2 : 3));
+    CHECK(setup.picks.back().number == MessageNumber(3));
+}
+
 TEST_CASE("A queue is picked for connections when no durable member is left", "[MQTT-4.8.2-4]") {
     SharedLeaderOptions options;
     options.member_window = 2;
@@ -393,14 +440,14 @@ TEST_CASE("A new leader gives to connections first, until durable members are ba
     setup.leader.restore(kGroup, setup.node.shard.state());
     setup.work();
     REQUIRE(setup.picks.size() == 4);
-    for (const GroupPick& pick : setup.picks)
+    for (const MessagePick& pick : setup.picks)
         CHECK(pick.member == Destination::to_connection(Node::connection(7)));
     setup.leader.presence({ShardId(0), kGroup, durable, true}, setup.node.shard.state());
     enqueue();
     enqueue();
     setup.work();
     REQUIRE(setup.picks.size() == 6);
-    CHECK(std::ranges::count(setup.picks, durable, &GroupPick::member) == 1);
+    CHECK(std::ranges::count(setup.picks, durable, &MessagePick::member) == 1);
 }
 
 TEST_CASE("A member that went before the leader had looked at it is known to be away") {
@@ -416,7 +463,7 @@ TEST_CASE("A member that went before the leader had looked at it is known to be 
         setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, message, {}}, false);
     setup.work();
     REQUIRE(setup.picks.size() == 4);
-    CHECK(std::ranges::count(setup.picks, durable, &GroupPick::member) == 0);
+    CHECK(std::ranges::count(setup.picks, durable, &MessagePick::member) == 0);
 }
 
 TEST_CASE("A picked connection gives back what it was not sent, unless it is of an earlier start",

@@ -19,8 +19,8 @@ struct SharedRig {
 
     // With `among`: one of several nodes.
     explicit SharedRig(const SharedLeaderOptions& leader_options = {},
-                       const OtherNodes* among = nullptr)
-        : options(leader_options), node(pacing(), among) {}
+                       const OtherNodes* among = nullptr, const ShardOptions& shard = pacing())
+        : options(leader_options), node(shard, among) {}
     // As a node's defaults. Under another policy a backlog goes to the group's replicated queue.
     static ShardOptions pacing() {
         ShardOptions shard;
@@ -84,8 +84,8 @@ struct SharedRig {
     std::vector<std::string> proposed;
     std::vector<OutboxNumber> done;
     std::vector<OutboxNumber> returned;
-    std::vector<uint64_t> tokens;
-    std::vector<GroupPick> picks;
+    std::vector<uint64_t> tokens;  // of each command, and of each further pick of a run
+    std::vector<MessagePick> picks;
     std::vector<uint64_t> tickets;
     std::vector<std::optional<uint32_t>> expiries;
     std::vector<TakenBatch::Taken> taken;
@@ -96,8 +96,13 @@ struct SharedRig {
                         [this](const CommandBody& body, uint64_t token) {
                             proposed.push_back(command_name(body));
                             tokens.push_back(token);
-                            if (const auto* pick = std::get_if<GroupPick>(&body))
-                                picks.push_back(*pick);
+                            const auto* run = std::get_if<GroupPick>(&body);
+                            if (run == nullptr) return;
+                            picks.push_back(run->first);
+                            for (const MessagePick& pick : run->further) {
+                                picks.push_back(pick);
+                                tokens.push_back(++token);
+                            }
                         },
                         [this](const OutboxTarget&, OutboxNumber number, HandedOver how) {
                             (how ? returned : done).push_back(number);

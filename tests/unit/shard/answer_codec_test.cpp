@@ -46,7 +46,8 @@ std::vector<CommandResult> examples() {
             RetainResult{mqtt::ReasonCode::QuotaExceeded},
             RouteResult{RouteSerial(5)},
             DetachedResult{true},
-            replay};
+            replay,
+            GroupPickResult{7, 1, 8}};
 }
 
 Answer answer_with(const CommandResult& result) {

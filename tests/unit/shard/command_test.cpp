@@ -62,7 +62,7 @@ std::vector<CommandBody> examples_below_level17() {
             Tick{},
             Void{true},
             EndSession{"c"},
-            GroupPick{"g/f", MessageNumber(1), Destination::to_connection(connection)},
+            GroupPick{"g/f", {MessageNumber(1), Destination::to_connection(connection)}},
             OutboxReturn{{OutboxTargetKind::Node, ShardId(), connection.incarnation},
                          {OutboxNumber(4), OutboxNumber(6)}},
             Replay{SessionId(1),

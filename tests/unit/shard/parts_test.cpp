@@ -35,8 +35,11 @@ class PartWalk {
             case 2:
                 return run(ReturnBacklog{group_, 2});
             case 3:
+                return run(GroupPick{group_, {queue.first, member()}});
             case 4:
-                return run(GroupPick{group_, queue.first, member()});
+                return run(GroupPick{group_,
+                                     {queue.first, member()},
+                                     {{queue.first.next(), member(), false, queue.first}}});
             case 5:
             case 6:
             case 7:

@@ -222,7 +222,7 @@ class RandomCommands {
                 return Made{{{filter(), below_(2) == 0 ? SessionId() : session(),
                               RouteSerial(1 + below_(30))}}};
             case 18:
-                return GroupPick{group(), MessageNumber(1 + below_(8)), member()};
+                return GroupPick{group(), {MessageNumber(1 + below_(8)), member()}};
             default:
                 return rare();
         }
@@ -303,7 +303,9 @@ class RandomCommands {
                 return out;
             }
             case 6:
-                return GroupPick{group(), MessageNumber(1 + below_(8)), member(), true};
+                return GroupPick{group(),
+                                 {MessageNumber(1 + below_(8)), member(), true},
+                                 {{MessageNumber(1 + below_(8)), member()}}};
             default:
                 return EnqueueGroup{group(), message(), std::nullopt, false, member(), true, true};
         }

@@ -33,5 +33,32 @@ TEST_CASE("A page that came ahead tells again how far live messages must wait", 
     CHECK(last_queued() == MessageNumber(1));
 }
 
+TEST_CASE("The repeat of a joined page counts as taken only if all of its shards came", "[R-4]") {
+    Harness harness({}, 2);
+    Attach attach;
+    attach.client_id = "c1";
+    attach.session_expiry_s = 100;
+    harness.apply(harness.header(), attach);
+    const auto session = std::get<AttachResult>(harness.actions.answers.at(0).result);
+    harness.apply(harness.header(),
+                  Subscribe{session.session, session.epoch, {{.filter = "t/#", .replay = true}}});
+    Replay page;
+    page.session = session.session;
+    page.filter = "t/#";
+    page.id = harness.state().subscriptions(page.session).at(0).replay.value().id;
+    page.ahead = {ShardId(0)};
+    CommandHeader of_new_owner = harness.header();
+    of_new_owner.fence = {ShardId(1), Term(2)};
+    harness.apply(of_new_owner, page);
+
+    page.ahead = {ShardId(0), ShardId(1)};
+    page.fences = {{ShardId(1), Term(1)}};
+    const CommandHeader header = harness.header();
+    harness.apply(header, page);
+    CHECK(harness.actions.answers.at(0).code == AnswerCode::StaleSource);
+    harness.apply(header, page);
+    CHECK(std::get<ReplayResult>(harness.actions.answers.at(0).result).full);
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing

@@ -277,8 +277,8 @@ class Line {
                               MessageNumber(std::stoull(words_.at(2)))};
         }
         if (verb == "pick") {
-            return GroupPick{words_.at(1), MessageNumber(std::stoull(words_.at(2))),
-                             destination(words_.at(3))};
+            return GroupPick{words_.at(1),
+                             {MessageNumber(std::stoull(words_.at(2))), destination(words_.at(3))}};
         }
         FAIL("unknown word: " << verb);
         return Void{};

@@ -122,6 +122,7 @@ struct PrintResult {
                 : r.repeat ? std::string(" repeat")
                            : std::string(" forward"));
     }
+    void operator()(const GroupPickResult& /*result*/) const {}
     void operator()(const AckResult& r) const {
         out << " first=" << r.first_unacked.value() << " next=" << r.next.value();
         if (r.ignored != 0) out << " ignored=" << r.ignored;

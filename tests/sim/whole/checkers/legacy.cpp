@@ -76,7 +76,7 @@ std::vector<std::string> legacy_commands(const Plan& plan, ShardId shard, const 
                   flat(topic, kPayloads[1], mqtt::QoS::ExactlyOnce)});
     add(EnqueueGroup{group, flat(jobs, kPayloads[2]), {}});
     add(EnqueueGroup{group, flat(jobs, kPayloads[3]), {}});
-    add(GroupPick{group, MessageNumber(1), member});
+    add(GroupPick{group, {MessageNumber(1), member}});
     add(Detached{session->id, session->epoch, DetachHow::Normal, {}, {}});
     return commands;
 }

@@ -472,6 +472,7 @@ uint64_t Process::free_memory() {
 
 void Process::learn_peers(const cluster::MetaState& meta) {
     peers_.learn_feature_level(meta.cluster().feature_level);
+    peers_.learn_replicas(meta.voter_nodes());
     for (const auto& [id, node] : meta.nodes()) {
         peers_.learn(id, node.running, node.first_up);
         if (node.first_up.value() == 0) continue;

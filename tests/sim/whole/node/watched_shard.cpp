@@ -22,6 +22,7 @@ bool WatchedShard::has_old_rules() const {
 Status WatchedShard::apply(const cluster::CommandEntry& entry, storage::StateBatch& batch) {
     const bool old = has_old_rules();
     if (old) check_old_entry(entry.commands);
+    if (runner_.leading()) count_batches(entry.commands);
     if (Status status = runner_.apply(entry, batch); !status.ok()) return status;
     if (old && !has_old_rules()) maybe_crash();
     check_invariants();
@@ -36,6 +37,20 @@ void WatchedShard::check_old_entry(cluster::CommandReader commands) {
         if (limits == nullptr || !limits->limits.has(cluster::kFloorShardRules))
             place_.stage.violate("a command of this release is applied under old rules");
         return;
+    }
+}
+
+void WatchedShard::count_batches(cluster::CommandReader commands) {
+    while (const auto bytes = commands.next()) {
+        if (!cluster::is_replay(*bytes) &&
+            cluster::lane_class_of(*bytes) != cluster::LaneClass::Leader)
+            continue;
+        const auto command = cluster::decode_command(*bytes);
+        if (!command.ok()) continue;
+        const auto* run = std::get_if<cluster::GroupPick>(&command->body);
+        const auto* page = std::get_if<cluster::Replay>(&command->body);
+        if (run != nullptr && !run->further.empty()) ++place_.stage.counts[Count::PickRuns];
+        if (page != nullptr && !page->fences.empty()) ++place_.stage.counts[Count::JoinedPages];
     }
 }
 

@@ -43,6 +43,7 @@ class WatchedShard final : public cluster::StateMachine {
   private:
     [[nodiscard]] bool has_old_rules() const;
     void check_old_entry(cluster::CommandReader commands);
+    void count_batches(cluster::CommandReader commands);
     void check_invariants();
     // Repeats until the legacy is applied, and then tells the runner that it leads.
     void play_old_leader(Term term);
