@@ -151,9 +151,10 @@ class AllocatingFiles final : public rocksdb::FileSystemWrapper {
     }
     rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
                                  rocksdb::IODebugContext* debug) override {
-        // With so little free, another program is filling the volume.
+        // With so little free, the file has probably come out of the reserve, as the output of a
+        // failed compaction does. Another program could take its space before the next refill.
         uint64_t bytes = 0;
-        if (source_.reserve.free_bytes() < source_.margin / 4)
+        if (source_.reserve.free_bytes() < 3 * source_.margin)
             target()->GetFileSize(path, options, &bytes, debug).PermitUncheckedError();
         rocksdb::IOStatus done = target()->DeleteFile(path, options, debug);
         if (done.ok() && bytes != 0) source_.reserve.take_back(bytes);
