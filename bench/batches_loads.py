@@ -42,6 +42,19 @@ def rule(source: str) -> dict[str, Any]:
             "republish": {"topic": "ruled/${topic}"}}
 
 
+class TimedInbox(Inbox):
+    """Also notes when each numbered message arrives."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.arrivals: dict[int, asyncio.Future[float]] = defaultdict(asyncio.Future)
+
+    def put_nowait(self, item: Message | None) -> None:
+        super().put_nowait(item)
+        if item and not (arrival := self.arrivals[json.loads(item.payload)["number"]]).done():
+            arrival.set_result(time.monotonic())
+
+
 class Repeater:
     """Runs numbered steps: one after the other, or `rate` a second, overlapping if they must."""
 
@@ -136,9 +149,9 @@ class Trial:
         return {**figures, **metric_figures(before, after, len(done))}
 
     @contextlib.asynccontextmanager
-    async def devices(self) -> AsyncIterator[Repeater]:
+    async def devices(self, rate: int = 0) -> AsyncIterator[Repeater]:
         """The fleet and its readers. At the end each reader must have every message."""
-        webhook, group, ruled = Webhook().start(), Inbox(), Inbox()
+        webhook, group, ruled = Webhook().start(), TimedInbox(), Inbox()
         try:
             self.put({"states": rule(STATES),
                       "recent": {"from": [STATES],
@@ -155,9 +168,13 @@ class Trial:
                 device, began = number % len(fleet), time.monotonic()
                 state = json.dumps({"number": number, "padding": "x" * 32}).encode()
                 await fleet[device].publish(Message(f"devices/d{device}/state", state), 1, True)
-                return {"ms": ms_since(began)}
+                acknowledged = ms_since(began)
+                async with asyncio.timeout(READ_SECONDS):
+                    arrived = await group.arrivals[number]
+                return {"ms": acknowledged, "e2e_ms": 1000 * (arrived - began)}
 
-            steps = Repeater(publish, int(self.meter.scaled(MESSAGES_PER_SECOND)), overlap=True)
+            steps = Repeater(publish, rate or int(self.meter.scaled(MESSAGES_PER_SECOND)),
+                             overlap=True)
             yield steps
             await self.check_readers(len(steps.done), {"group": group, "rule": ruled}, webhook)
         finally:
@@ -180,8 +197,8 @@ class Trial:
                 raise RuntimeError(f"of {sent} messages, the readers got {counts}")
             await asyncio.sleep(0.1)
 
-    async def fleet(self) -> Figures:
-        async with self.devices() as steps:
+    async def fleet(self, rate: int = 0) -> Figures:
+        async with self.devices(rate) as steps:
             return await self.observe(steps)
 
     async def commits(self) -> float:

@@ -34,7 +34,7 @@ COUNTERS = {"grpc": "quorate_link_batches_sent_total", "entries": "quorate_wal_b
 class Load:
     what: str
     arguments: str = ""  # of quorate-bench; numbers in braces are multiplied by --scale
-    peers: bool = True  # NATS 2.9 and RabbitMQ 3.10 can run it
+    peers: bool = True  # NATS and RabbitMQ can run it
     nodes: int = 0  # not 0: runs on a cluster of its own with this size
     once: bool = False  # takes long, runs on a cluster of its own and needs no second run
     settings: tuple[tuple[str, str], ...] = ()  # broker options, for a cluster of its own

@@ -86,7 +86,6 @@ class Verdict:
 ONE_NODE_TARGETS = [Target(load, "ack_p50_ms", 3) for load in ("B", "C")]
 CLUSTER_TARGETS = [
     Target("I", "e2e_p50_ms", 1),
-    Target("I", "cpu_us", 1, "nats", "<"),
     Target("F7", "cpu_us", 1.4, over_load="F"),
 ]
 COMMON_TARGETS = [

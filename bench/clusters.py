@@ -341,8 +341,6 @@ mqtt {{ listen: "127.0.0.1:{self.mqtt[n]}" }}
 class RabbitMq(Cluster):
     """Quorum queues for durable sessions. Their write-ahead log is synced in batches."""
 
-    PROGRAMS = "/usr/lib/rabbitmq/bin"
-
     def __init__(self, nodes: int = 3) -> None:
         super().__init__(nodes)
         self.amqp, self.distribution = free_ports(nodes), free_ports(nodes)
@@ -350,8 +348,8 @@ class RabbitMq(Cluster):
         self.epmd: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        if not os.path.isdir(self.PROGRAMS):
-            raise RuntimeError("rabbitmq-server is not installed")
+        if not shutil.which("rabbitmq-server"):
+            raise RuntimeError("rabbitmq-server is not on PATH")
         # Otherwise the first node would start Erlang's name server as a daemon that outlives it.
         self.epmd = subprocess.Popen(
             ["epmd", "-port", str(self.epmd_port), "-address", "127.0.0.1"],
@@ -363,7 +361,7 @@ class RabbitMq(Cluster):
         # One at a time: nodes that start together can split the plugin's registry of client IDs.
         for n in range(self.nodes):
             self.configure(n)
-            self.launch(n, [f"{self.PROGRAMS}/rabbitmq-server"], self.environment(n))
+            self.launch(n, ["rabbitmq-server"], self.environment(n))
             self.until(lambda: answers(self.mqtt[n]), "RabbitMQ to listen")
         self.until(self.formed, "RabbitMQ to form a cluster", PEER_SECONDS)
         self.until(self.acknowledges, "RabbitMQ to acknowledge on every node", PEER_SECONDS)
@@ -401,7 +399,7 @@ cluster_formation.peer_discovery_backend = classic_config
 
     def formed(self) -> bool:
         done = subprocess.run(
-            [f"{self.PROGRAMS}/rabbitmqctl", "-n", "r0@localhost", "cluster_status",
+            ["rabbitmqctl", "-n", "r0@localhost", "cluster_status",
              "--formatter", "json"], env={**os.environ, **self.environment(0)},
             capture_output=True, text=True, check=False)
         if done.returncode != 0:

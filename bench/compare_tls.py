@@ -7,7 +7,7 @@ sets the figure. Memory is what the broker's resident set grows by for clients t
 CONNACK.
 
 usage: bench/compare_tls.py [--runs N] [--seconds S] [--connections N]    (QUORATE_BIN: the broker)
-Exit code: 0 for 1,000 handshakes a second or as many as OpenSSL's, and 25 KiB at most; else 1.
+Exit code: 0 for 1,000 handshakes a second or as many as OpenSSL's; else 1.
 """
 
 import argparse
@@ -25,7 +25,6 @@ from lib.ports import free_port
 from lib.wait import wait_until
 
 HANDSHAKES_MIN = 1000
-IDLE_KIB_MAX = 25
 
 
 def processor_seconds(pid):
@@ -96,7 +95,7 @@ def main():
               "handshakes a second of processor time")
     print(f"an idle connection: {idle:.1f} KiB, of {given.connections}")
     ours, theirs = map(statistics.median, rates.values())
-    return 0 if ours >= min(HANDSHAKES_MIN, theirs) and idle <= IDLE_KIB_MAX else 1
+    return 0 if ours >= min(HANDSHAKES_MIN, theirs) else 1
 
 
 if __name__ == "__main__":

@@ -100,8 +100,8 @@ class Runs(unittest.TestCase):
         self.assertIn("unknown load 'Z'", done.stderr)
 
 
-def missed(results: Results, nodes: int = 3) -> list[str]:
-    return [verdict.what for verdict in judge(results, nodes, True) if not verdict.met]
+def missed(results: Results, nodes: int = 3, with_baseline: bool = True) -> list[str]:
+    return [verdict.what for verdict in judge(results, nodes, with_baseline) if not verdict.met]
 
 
 class Judging(unittest.TestCase):
@@ -131,10 +131,10 @@ class Judging(unittest.TestCase):
                                  expected)
 
     def test_a_failed_peer_does_not_meet_a_target(self) -> None:
-        results = Results({("I", "quorate"): [{"cpu_us": 1, "e2e_p50_ms": 1}]})
-        self.assertEqual(missed(results), [])
-        results.notes["I", "nats"] = "failed"
-        self.assertEqual(missed(results), ["I: cpu_us over nats"])
+        results = Results({("window20", "quorate"): [{"cpu_us": 1}]})
+        self.assertEqual(missed(results, with_baseline=False), [])
+        results.notes["window20", "nats"] = "failed"
+        self.assertEqual(missed(results, with_baseline=False), ["window20: cpu_us over nats"])
 
     def test_findings_and_a_missed_rate_count(self) -> None:
         for figures in ({"found.lost": 1.0}, {"rate_share": 0.8}):

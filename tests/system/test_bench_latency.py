@@ -26,6 +26,14 @@ class Runs(unittest.TestCase):
         for broker in ("quorate", "linger-0"):
             self.assertRegex(done.stdout, rf"\| fleet \| 50 +\| {broker} +(\| [\d.,]+ +){{5}}\|")
 
+    def test_a_queue_and_many_readers_run_without_the_peers(self):
+        done = latency("--only", "queue,readers", "--rates", "1000", "--beside", "nats", "--runs",
+                       "1", "--scale", "0.02", "--seconds", "1", "--warmup", "0",
+                       "--set", "cluster.shards=3")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        for load in ("queue", "readers"):
+            self.assertRegex(done.stdout, rf"\| {load} +\| 1,000 \| quorate +(\| [\d.,]+ +){{5}}\|")
+
     def test_an_unknown_broker_is_refused(self):
         done = latency("--beside", "nats,emqx")
         self.assertEqual(done.returncode, 2)
