@@ -33,6 +33,7 @@ enum class Feature : uint32_t {
     ClosedRights = 18,     // tombstones, the mark of a tenant, and grants that shards check
     Revisions = 18,        // of definitions, with the command ChangeDefinitions
     JoinedPages = 18,      // one Replay has the retained messages of several shards
+    PartRates = 18,        // a part's answer says how many messages it has taken lately
     UsageChanges = 18,     // nodes ask each other only for the changes of the tenants' usage
 };
 

@@ -23,7 +23,8 @@ enum class PartLoad : uint8_t {
 };
 
 // A part's answer carries its load as the reason code, and names no receiver if the part has not
-// taken the message. These codes never reach a client.
+// taken the message. Otherwise the number of receivers is its rate from level 18, and 1 below it.
+// Neither reaches a client.
 [[nodiscard]] mqtt::ReasonCode code_of(PartLoad load);
 [[nodiscard]] PartLoad load_of(mqtt::ReasonCode code);
 

@@ -1,5 +1,6 @@
 #include "cluster/worker/worker_nodes.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -200,7 +201,8 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
         return true;
     }
     if (std::exchange(sent.publish.for_part, std::nullopt)) {
-        parts_.answered(to.group, to.shard, load_of(taken.code), now());
+        parts_.answered(to.group, to.shard, load_of(taken.code), now(), taken.receivers);
+        of_owner.receivers = std::min(taken.receivers, 1U);
         of_owner.code = mqtt::ReasonCode::Success;
         if (taken.receivers == 0 && !mutated(RuleMutant::PartRefusalIgnored)) {
             to.shard = shard_of_group(to.group, services_.layout());
@@ -561,7 +563,7 @@ void WorkerNodes::send_route(GroupId holder, const NodeRoutes::Change& change) {
 void WorkerNodes::announce() {
     next_announcement_ = now() + kAnnounceEvery;
     parts_.forget_unused(now());
-    if (parts_.in_use()) {
+    if (parts_.in_use() && has(Feature::PartRates)) {
         ShardPlaces places{others_.self, {}, others_.peers.replicas()};
         for (ShardId shard; shard.value() < services_.layout().shards; shard = shard.next())
             places.leaders.push_back(others_.leaders.at(group_of(shard)).node);

@@ -3,12 +3,34 @@
 // Pure. Thread: the shard's worker. Owner: the group's SpreadLeader. Errors: none. Spec: R-13.
 #pragma once
 
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
 #include <optional>
 
 #include "cluster/topics/group_parts.h"
 
 namespace quorate::cluster {
+
+// Counts a part's messages. Each counts less as it ages, so the sum is the rate in a second.
+class PartRate {
+  public:
+    void count(uint64_t now_ms) {
+        if (now_ms > at_ms_) {
+            recent_ *= std::exp(-static_cast<double>(now_ms - at_ms_) / 1'000);
+            at_ms_ = now_ms;
+        }
+        ++recent_;
+    }
+    // As of the last message, and at least 1.
+    [[nodiscard]] uint32_t per_second() const {
+        return static_cast<uint32_t>(std::clamp(recent_, 1.0, 1e9));
+    }
+
+  private:
+    double recent_ = 0;
+    uint64_t at_ms_ = 0;
+};
 
 class PartMonitor {
   public:

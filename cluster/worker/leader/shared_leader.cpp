@@ -359,6 +359,8 @@ TakenBatch::Taken SharedLeader::taken_of(const GroupPublish& publish, uint32_t r
         const auto found = groups_.find(publish.group.group);
         const bool open = receivers > 0 && found != groups_.end();
         code = code_of(open ? found->second->spread.last_load(clock_().value()) : PartLoad::Closed);
+        if (open && services_.mode().has(Feature::PartRates))
+            receivers = found->second->part_rate.per_second();
     }
     return {publish.ticket, receivers, code, hold_ms};
 }
@@ -377,7 +379,10 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         publish.ticket == 0 && !publish.source && message.qos != mqtt::QoS::AtMostOnce;
     if (tenant != mqtt::TenantKey::None && !held && !passes_wall(to, publish, tenant, state))
         return;
-    if (publish.for_part && !admit_to_part(to, publish, state)) return;
+    if (publish.for_part) {
+        if (!admit_to_part(to, publish, state)) return;
+        to.part_rate.count(clock_().value());
+    }
     if (!publish.source && message.qos != mqtt::QoS::ExactlyOnce &&
         to.spread.spreads(options_.spread_rate, options_.spread_period_ms, status_of(to, state))) {
         propose_(SpreadGroup{to.name}, 0);

@@ -90,6 +90,7 @@ struct LedSharedGroup {
     uint64_t hash = 0;
     SharedDispatcher dispatcher;
     SpreadLeader spread;
+    PartRate part_rate;    // of the messages that owners have chosen this shard for
     bool loaded = false;   // the members are those of the state
     bool touched = false;  // has a place in SharedLeader::touched_
     bool any_durable = false;
@@ -255,7 +256,7 @@ class SharedLeader {
     // Of a message whose owner has chosen this shard. False: it has been refused or passed on.
     [[nodiscard]] bool admit_to_part(Group& group, const GroupPublish& publish,
                                      const ShardState& state);
-    // The answer to an owner, which for a part says its load.
+    // The answer to an owner, which for a part says its load and its rate.
     [[nodiscard]] TakenBatch::Taken taken_of(const GroupPublish& publish, uint32_t receivers,
                                              mqtt::ReasonCode code, uint16_t hold_ms) const;
     void commit(Group& group, const GroupPublish& publish, const ShardState& state);

@@ -91,6 +91,16 @@ void PartChooser::watch_saturation(Group& group) {
     if (std::exchange(group.even, even) != even) group.plan.clear();
 }
 
+void PartChooser::check_plan(Group& group, Time now) {
+    if (now < group.checked_at + PlanCheck::kPeriod) return;
+    group.checked_at = now;
+    std::vector<uint32_t> rates;
+    rates.reserve(group.parts.size());
+    for (const Part& part : group.parts)
+        rates.push_back(part.rate);
+    group.check.judge(group.listed, rates, group.even);
+}
+
 void PartChooser::make_plan(Group& group) const {
     const std::vector<double> shares = plan_parts(group.listed, places_, group.even);
     double members = 0;
@@ -108,8 +118,11 @@ const PartChooser::Part* PartChooser::follow_plan(Group& group, uint64_t topic, 
     constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
     watch_saturation(group);
     const uint32_t topics = group.topics.count(topic);
-    if (topics <= kFewTopics || places_.leaders.empty() ||
-        !random_.chance(std::min(topics, kManyTopics) - kFewTopics, kManyTopics - kFewTopics)) {
+    if (topics <= kFewTopics || places_.leaders.empty()) return nullptr;
+    check_plan(group, now);
+    if (!random_.chance(
+            uint64_t{std::min(topics, kManyTopics) - kFewTopics} * group.check.percent(),
+            uint64_t{kManyTopics - kFewTopics} * 100)) {
         return nullptr;
     }
     if (group.plan.empty()) make_plan(group);
@@ -167,7 +180,8 @@ void PartChooser::sent(std::string_view group, ShardId shard, Time now) {
     part->tried_at = now;
 }
 
-void PartChooser::answered(std::string_view group, ShardId shard, PartLoad load, Time now) {
+void PartChooser::answered(std::string_view group, ShardId shard, PartLoad load, Time now,
+                           uint32_t rate) {
     const auto [whole, part] = find(group, shard);
     if (part == nullptr) return;
     // The count is lost if the part has left the list meanwhile.
@@ -178,6 +192,7 @@ void PartChooser::answered(std::string_view group, ShardId shard, PartLoad load,
     if (part->until_timed > 0 && --part->until_timed == 0)
         part->last_delay = now - part->timed_since;
     part->load = load;
+    part->rate = rate;
     part->tried_at = part->waiting_since = now;
 }
 

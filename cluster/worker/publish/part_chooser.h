@@ -57,7 +57,9 @@ class PartChooser {
     [[nodiscard]] bool in_use() const { return !groups_.empty(); }
     // Records that a message was sent to the part, which then owes an answer.
     void sent(std::string_view group, ShardId shard, Time now);
-    void answered(std::string_view group, ShardId shard, PartLoad load, Time now);
+    // `rate` is the part's messages a second from all owners, or 0 if it has not said that.
+    void answered(std::string_view group, ShardId shard, PartLoad load, Time now,
+                  uint32_t rate = 0);
     void forget_unused(Time now);
 
   private:
@@ -72,6 +74,7 @@ class PartChooser {
         uint32_t until_timed = 0;
         Time timed_since{};
         Time last_delay{};
+        uint32_t rate = 0;
         double planned = 0;  // its share of this node's messages, in shares of one member
 
         [[nodiscard]] bool silent(Time now) const {
@@ -89,6 +92,8 @@ class PartChooser {
         uint32_t taken = 0;  // messages that the part at `turn` has had in this turn
         Time used_at{};
         TopicCensus topics{};
+        PlanCheck check{};
+        Time checked_at{};
         std::vector<double> plan{};  // the running sum of Part::planned; empty if it is outdated
         uint64_t planned_messages = 0;
         EvenLoad even = EvenLoad::Members;
@@ -105,6 +110,7 @@ class PartChooser {
     [[nodiscard]] const Part& less_busy(const Group& group, const Part& part, Weight Part::*weight,
                                         Time now);
     static void watch_saturation(Group& group);
+    static void check_plan(Group& group, Time now);
     void make_plan(Group& group) const;
     // Returns null if the message is to take its turn instead.
     [[nodiscard]] const Part* follow_plan(Group& group, uint64_t topic, Time now);

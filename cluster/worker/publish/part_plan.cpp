@@ -1,6 +1,7 @@
 #include "cluster/worker/publish/part_plan.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <numeric>
 
@@ -89,6 +90,29 @@ std::vector<double> plan_parts(const GroupParts& parts, const ShardPlaces& place
     }
     scale_to_one(wanted);
     return wanted;
+}
+
+void PlanCheck::judge(const GroupParts& parts, std::span<const uint32_t> rates, EvenLoad even) {
+    // Nothing changes between the two, so a steady load comes to rest.
+    constexpr double kEvenBelow = 0.07;
+    constexpr double kUnevenAbove = 0.15;
+    constexpr uint32_t kStep = 5;
+    double members = 0;
+    for (std::size_t at = 0; at < rates.size(); ++at)
+        members += rates[at] != 0 ? parts.at(at).members : 0;
+    const double total = std::reduce(rates.begin(), rates.end(), 0.0);
+    const bool levelled = even == EvenLoad::Nodes;
+    double worst = 0;
+    for (std::size_t at = 0; at < rates.size(); ++at) {
+        if (rates[at] == 0) continue;
+        const double rate = rates[at];
+        const double fair = total * parts.at(at).members / members;
+        const double meant = levelled ? std::clamp(rate, kShareMin * fair, kShareMax * fair) : fair;
+        // A count of few messages is off by about its root through chance alone.
+        worst = std::max(worst, (std::abs(rate - meant) - std::sqrt(meant)) / meant);
+    }
+    if (worst > kUnevenAbove) percent_ /= 2;
+    if (worst < kEvenBelow) percent_ = std::min(percent_ + kStep, kPercentMax);
 }
 
 uint32_t TopicCensus::count(uint64_t topic_hash) {

@@ -3,14 +3,17 @@
 // A message that stays on its owner's node saves two link messages. Topics fall to the nodes in
 // proportion to the shards that these lead, so each node can work out the same plan by itself: a
 // node fills its own parts first, and what is left of its messages fills what is left of the other
-// parts. That holds only for many topics, which TopicCensus recognizes.
+// parts. That holds only for many topics, which TopicCensus recognizes, and while all nodes follow
+// the plan, which PlanCheck verifies.
 //
 // Pure. Thread: the worker's. Owner: the PartChooser. Errors: none; a wrong plan only makes the
 // shares uneven. Spec: R-13.
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "cluster/topics/group_parts.h"
@@ -35,6 +38,22 @@ enum class EvenLoad : uint8_t {
 // Requires: !parts.empty().
 [[nodiscard]] std::vector<double> plan_parts(const GroupParts& parts, const ShardPlaces& places,
                                              EvenLoad even);
+
+// Decides how many of the messages follow the plan. The others take turns, which is always even. So
+// fewer follow it while the rates that the parts report are uneven, whatever the cause.
+class PlanCheck {
+  public:
+    static constexpr std::chrono::seconds kPeriod{1};
+    // The rest keeps every part reporting to every owner.
+    static constexpr uint32_t kPercentMax = 90;
+
+    // Call it once a period. `rates` is in the order of `parts`, with 0 where it is unknown.
+    void judge(const GroupParts& parts, std::span<const uint32_t> rates, EvenLoad even);
+    [[nodiscard]] uint32_t percent() const { return percent_; }
+
+  private:
+    uint32_t percent_ = kPercentMax;
+};
 
 // Estimates how small a topic's share of the recent messages is.
 class TopicCensus {

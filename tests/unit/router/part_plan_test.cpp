@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/worker/leader/part_monitor.h"
 #include "cluster/worker/publish/part_chooser.h"
 #include "proto/base/hash.h"
 #include "tests/unit/catch.h"
@@ -136,7 +137,7 @@ struct LocalOwner {
 TEST_CASE("Only the messages of many topics stay on their owner's node", "[R-13]") {
     CHECK(LocalOwner().send(1) == 500);
     CHECK(LocalOwner().send(10) == 500);
-    CHECK(LocalOwner().send(1'000) > 990);
+    CHECK(LocalOwner().send(1'000) > 920);
 }
 
 TEST_CASE("A message leaves its owner's node if the part there lags, or its hash says so",
@@ -149,6 +150,41 @@ TEST_CASE("A message leaves its owner's node if the part there lags, or its hash
         owner.hash = 1;
     }
     CHECK(owner.send(1'000) == 0);
+}
+
+TEST_CASE("Members get about equal shares also if some node does not do as the plan expects",
+          "[R-13]") {
+    enum class Third : uint8_t { FollowsPlan, TakesTurns, HasNoTopics };
+    const Third third = GENERATE(Third::FollowsPlan, Third::TakesTurns, Third::HasNoTopics);
+    const GroupRoute route{ShardId(0), "g/#",
+                           GroupParts({{ShardId(0), 1}, {ShardId(1), 1}, {ShardId(2), 1}})};
+    std::vector<PartChooser> owners;
+    for (uint32_t node = 1; node <= 3; ++node) {
+        owners.emplace_back(node);
+        if (node < 3 || third != Third::TakesTurns)
+            owners.back().set_places({NodeId(node), {NodeId(1), NodeId(2), NodeId(3)}, {}});
+    }
+    // Each part is to get 1,000 messages a second. The first five seconds do not count.
+    constexpr uint32_t kSettled = 15'000;
+    constexpr uint32_t kCounted = 60'000;
+    std::vector<PartRate> rates(3);
+    std::vector<uint32_t> shares(3);
+    uint32_t local = 0;
+    for (uint32_t i = 0; i < kSettled + kCounted; ++i) {
+        const uint32_t node = i % (third == Third::HasNoTopics ? 2 : 3);
+        const std::chrono::milliseconds now(1'000 + i / 3);
+        const uint64_t topic = hash64(std::to_string(i));
+        const ShardId part = owners[node].choose(route, {}, now, topic).value().shard;
+        PartRate& rate = rates[part.value()];
+        rate.count(static_cast<uint64_t>(now.count()));
+        owners[node].sent(route.group, part, now);
+        owners[node].answered(route.group, part, PartLoad::Ready, now, rate.per_second());
+        if (i < kSettled) continue;
+        ++shares[part.value()];
+        if (part.value() == node) ++local;
+    }
+    CHECK(std::ranges::min(shares) > kCounted / 3 * 8 / 10);
+    if (third == Third::FollowsPlan) CHECK(local > kCounted * 9 / 10);
 }
 
 TEST_CASE("A slow part on the owner's node gets fewer messages, until it is prompt again",
@@ -174,7 +210,7 @@ TEST_CASE("A slow part on the owner's node gets fewer messages, until it is prom
         return local;
     };
     CHECK(local_share(500ms) < 600);
-    CHECK(local_share(2ms) > 990);
+    CHECK(local_share(2ms) > 920);
 }
 
 }  // namespace
