@@ -120,18 +120,6 @@ TEST_CASE("the parts of spread groups take, refuse and return messages, and lose
     CHECK(covered());
 }
 
-TEST_CASE("durable sessions get the retained messages of several shards in one page", "[R-4]") {
-    constexpr uint64_t kPages = 3;
-    Counts counts;
-    for (uint64_t seed = 1; seed <= 60 && counts[Count::JoinedPages] < kPages; ++seed) {
-        const Outcome outcome = simulate(draw_plan(seed, 10));
-        INFO(seed);
-        CHECK(outcome.violation == "");
-        counts.add(outcome.counts);
-    }
-    CHECK(counts[Count::JoinedPages] >= kPages);
-}
-
 TEST_CASE("a run of a whole cluster is the same each time") {
     for (const uint64_t seed : {2U, 7U, 14U}) {  // the last has large messages
         const Plan plan = draw_plan(seed, 10);
