@@ -26,6 +26,8 @@ def draw(curves: Curves, path: Path) -> None:
             for quantile, style in QUANTILES.items():
                 name = f"{kind}_{quantile}_ms"
                 known = [(rate, figures[name]) for rate, figures in points if name in figures]
+                if not known:
+                    continue
                 lines[f"{broker}, {quantile}"], = axes.loglog(
                     [rate for rate, _ in known], [value for _, value in known], style,
                     marker="." if quantile == "p50" else "", color=f"C{brokers.index(broker)}")
@@ -36,6 +38,5 @@ def draw(curves: Curves, path: Path) -> None:
     for top, bottom, load in zip(grid[0], grid[-1], loads):
         top.set_title(load)
         bottom.set_xlabel("messages/s")
-    figure.legend(lines.values(), lines.keys(), loc="outside lower center", ncols=len(brokers),
-                  fontsize="small")
+    grid[0][-1].legend(lines.values(), lines.keys(), loc="upper left", fontsize="small")
     figure.savefig(path, dpi=100)
