@@ -60,6 +60,8 @@ TEST_CASE("A request about one client ID takes one turn, however many slots a lo
         CHECK(loop.reader.read(question, 0, page) == 0);
     }
     SECTION("subscriptions") {
+        loop.rig.subscribe(*other, "t:1");
+        loop.rig.subscribe(*wanted, "t:1");
         question.mutable_only()->set_client_id("wanted");
         const auto any_filter = [](std::string_view) { return true; };
         const auto add = [&page](uint32_t, v1::Client& found) {
