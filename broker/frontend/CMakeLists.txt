@@ -14,5 +14,5 @@ target_sources(broker_frontend PRIVATE
     sessionless_publisher.cpp shared_budgets.cpp shared_deliveries.cpp sparkplug/birth_cache.cpp
     sparkplug/certificate_reader.cpp sparkplug/certificate_writer.cpp sparkplug/death_times.cpp
     sparkplug/sparkplug_handler.cpp subscription_rights.cpp sys_topic_handler.cpp tenant_login.cpp
-    grant_desk.cpp suspension_desk.cpp traffic_sampler.cpp)
+    grant_desk.cpp job_desk.cpp open_jobs.cpp suspension_desk.cpp traffic_sampler.cpp)
 target_sources(broker_edge PRIVATE envelope_sender.cpp subscription_desk.cpp)

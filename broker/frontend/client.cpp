@@ -1,10 +1,13 @@
 #include "broker/frontend/client.h"
 
+#include <fmt/format.h>
+
 #include "broker/frontend/end_reason.h"
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/encoder.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 
@@ -172,7 +175,8 @@ void Client::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
                     MessageNumber highest_written) {
     // Until it is attached, what is under way in its name is of the connection before.
     if (session.attached) front_end_.publishes().gone(*this);
-    std::vector<std::string> recalls = front_end_.subscriptions().counting_queues(*this);
+    std::vector<std::string> recalls = front_end_.subscriptions().recalled_queues(*this);
+    front_end_.jobs().end(*this);
     front_end_.subscriptions().drop_all(*this);
     front_end_.sessions().detach(*this, how, new_expiry_seconds, highest_written,
                                  std::move(recalls));
@@ -204,8 +208,11 @@ void Client::unsubscribe(UnsubscribeRequest&& request) {
 }
 
 void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
+    if (shared_ticket != 0) front_end_.shared().note_progress(*this);
+    if (worker() != nullptr &&
+        front_end_.jobs().settle(*this, session.durable ? number.value() : shared_ticket, kind))
+        return;
     if (shared_ticket != 0) {
-        front_end_.shared().note_progress(*this);
         front_end_.shared().shared_settled(shared_ticket, kind);
     } else if (session.durable) {
         front_end_.sessions().acknowledge(*this, number, kind);
@@ -222,6 +229,19 @@ void Client::watch_window() {
 
 void Client::on_window_resized() {
     front_end_.subscriptions().tell_window(*this);
+}
+
+uint16_t Client::window_min() const {
+    return worker() != nullptr ? worker()->fixed_max : uint16_t{0};
+}
+
+void Client::on_refusal(mqtt::ReasonCode reason, std::string_view reason_string) {
+    constexpr std::size_t kReasonBytesMax = 256;  // It is stored with the job.
+    if (worker() == nullptr) return;
+    worker()->refusal = fmt::format("0x{:02X}", mqtt::number(reason));
+    if (!reason_string.empty() && reason_string.size() <= kReasonBytesMax &&
+        !mqtt::has_control_character(reason_string))
+        worker()->refusal.append(" ").append(reason_string);
 }
 
 PaceAccount& Client::pace_account() {

@@ -23,6 +23,7 @@
 #include "broker/frontend/denied_clients.h"
 #include "broker/frontend/hooked_filters.h"
 #include "broker/frontend/publish_pacer.h"
+#include "broker/frontend/worker_state.h"
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/host.h"
 #include "broker/net/connect_limiter.h"
@@ -174,6 +175,7 @@ class Client : public ChannelHost {
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
         std::unique_ptr<Quota> quota;
+        std::unique_ptr<WorkerState> worker;
         std::unique_ptr<std::map<PacketId, std::string>> refusals;  // until they are sent
         std::shared_ptr<const mqtt::Mount> mount;  // of its tenant or listener; by Authenticator
         std::shared_ptr<TenantUsage> tenant_usage;
@@ -247,6 +249,10 @@ class Client : public ChannelHost {
     [[nodiscard]] HookedFilters* hooked_filters() const {
         return extras_ != nullptr ? extras_->hooked_filters.get() : nullptr;
     }
+    // Null: it works for no declared queue.
+    [[nodiscard]] WorkerState* worker() const {
+        return extras_ != nullptr ? extras_->worker.get() : nullptr;
+    }
     // Null: nothing was denied on this connection.
     [[nodiscard]] const Denials* denials() const {
         return extras_ != nullptr ? extras_->denials.get() : nullptr;
@@ -290,6 +296,8 @@ class Client : public ChannelHost {
     void window_open() override;
     void watch_window() override;
     void on_window_resized() override;
+    uint16_t window_min() const override;
+    void on_refusal(mqtt::ReasonCode reason, std::string_view reason_string) override;
     bool reads_output() const override;
     void on_dropped(DropCause cause, uint64_t count) override;
     void on_queue_refused(DropCause cause) override;

@@ -679,6 +679,7 @@ void FrontEnd::receive() {
 void FrontEnd::end_turn() {
     if (!turn_tasks_.empty()) run_turn_tasks();
     if (!loop_.ending.empty()) end_noted();
+    jobs_.end_turn();
     histories_.end_turn();
     for (auto& endpoint : endpoints_)
         endpoint->work();
@@ -730,6 +731,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     suspensions_.tick();
     shared_.tell_room();
     windows_.tick();
+    jobs_.tick();
     loop_.channels.payloads.sweep();
     memory_queues_.tick();
     payload_scheduler_.tick();

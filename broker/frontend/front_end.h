@@ -28,6 +28,7 @@
 #include "broker/frontend/front_end_metrics.h"
 #include "broker/frontend/history_replayer.h"
 #include "broker/frontend/internal_client.h"
+#include "broker/frontend/job_desk.h"
 #include "broker/frontend/mqttsn_handler.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/origin_stamper.h"
@@ -114,6 +115,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] SysTopicHandler& sys() { return sys_; }
     [[nodiscard]] EnvelopeSender& envelopes() { return envelopes_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
+    [[nodiscard]] JobDesk& jobs() { return jobs_; }
     [[nodiscard]] LiveHolds& holds() { return holds_; }
     [[nodiscard]] WindowWatch& windows() { return windows_; }
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
@@ -275,10 +277,11 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
                                [this](HistoryReplayer::Waiter waiter, mqtt::ReasonCode code) {
                                    subscriptions_.on_history_answer(waiter, code);
                                }};
-    SubscriptionDesk subscriptions_{loop_,     local_,  retained_, histories_,  sys_,
-                                    sessions_, access_, notices_,  suspensions_};
+    JobDesk jobs_{loop_, *this};
+    SubscriptionDesk subscriptions_{loop_,     local_,  retained_, histories_,   sys_,
+                                    sessions_, access_, notices_,  suspensions_, jobs_};
     EnvelopeSender envelopes_{loop_, *this};
-    SharedDeliveries shared_{loop_, access_, subscriptions_, envelopes_};
+    SharedDeliveries shared_{loop_, access_, subscriptions_, envelopes_, jobs_};
     SparkplugHandler sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;
     std::unique_ptr<PublishDesk> publishes_;

@@ -83,10 +83,11 @@ void SessionDesk::send_want(Client& client) {
     Client::Extras& extras = client.extras();
     if (extras.payload_turn == PayloadTurn::Waits) room = 0;
     extras.granted = extras.received + room;
-    loop_.port->want({client.session.shard, client.session.id, client.session.epoch,
-                      channel.next_number(), channel.credit(), extras.received, room,
-                      client.session.want_again,
-                      channel.window_reduced() ? channel.window() : uint16_t{0}});
+    loop_.port->want(
+        {client.session.shard, client.session.id, client.session.epoch, channel.next_number(),
+         channel.credit(), extras.received, room, client.session.want_again,
+         channel.window_reduced() ? channel.window() : uint16_t{0},
+         client.worker() != nullptr ? std::optional(client.worker()->told) : std::nullopt});
     client.session.want_again = false;
 }
 
@@ -211,7 +212,15 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     }
     const Access access = access_to(client, view);
     bool parks = false;
-    if (!prepare(client, view, access, parks)) [[unlikely]] {
+    const bool prepared = prepare(client, view, access, parks);
+    JobDesk& jobs = front_end_.jobs();
+    JobDesk::Turn turn = JobDesk::Turn::Now;
+    if (view.group_hash != 0 && prepared && !parks && access == Access::Allowed &&
+        view.qos == mqtt::QoS::AtLeastOnce &&
+        client.channel().state() == Channel::State::Connected &&
+        jobs.settings_of(client, view.group_hash) != nullptr)
+        turn = jobs.begin(client, view.number.value(), view.group_hash, view.message);
+    if (!prepared || turn == JobDesk::Turn::NoRoom) [[unlikely]] {
         // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;
         client.session.gap_asked = true;
@@ -229,8 +238,15 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     delivery.set_aside = access == Access::Suspended && !parks;
     delivery.subscription_ids = view.subscription_ids;
     // Settled unsent: its number is free without a packet from the client.
-    const DeliverResult result =
-        parks ? client.channel().park(loop_.now, delivery) : client.channel().deliver(delivery);
+    DeliverResult result = DeliverResult::Sent;
+    if (turn == JobDesk::Turn::Later) [[unlikely]] {
+        client.channel().reserve(delivery);
+        jobs.hold(client, view.number.value(), view.group_hash,
+                  {&view.message, view.qos, view.retain, view.subscription_ids}, view.dup);
+    } else {
+        result =
+            parks ? client.channel().park(loop_.now, delivery) : client.channel().deliver(delivery);
+    }
     if (result == DeliverResult::OutOfWindow) {
         if (!client.session.gap_asked) want_again(client);
         return;
@@ -350,7 +366,7 @@ void SessionDesk::send_staged() {
     for (const ClientKey& entry : std::exchange(staged_, {})) {
         Client* client = loop_.find(entry);
         if (client == nullptr || !client->session.attached) continue;
-        if (!loop_.mode->acks_may_wait(*client)) {
+        if (!loop_.mode->acks_may_wait(*client) || JobDesk::needs_acks_now(*client)) {
             send_gathered(*client, false);
             continue;
         }

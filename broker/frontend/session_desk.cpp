@@ -441,6 +441,7 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
         body.hold_will_s = client.planned_will_delay_s();
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
+    body.spares = !recalls.empty() && loop_.port->has(cluster::Feature::KeptMessages);
     body.recalls = std::move(recalls);
     // Also while events are off here: the shard may have announced the connection.
     body.cause = client.lifecycle.end_cause;
@@ -481,6 +482,12 @@ template <typename Body>
 void SessionDesk::send_or_defer(ShardId shard, uint64_t token, const Body& body) {
     if (!deferred_.contains(shard) && loop_.port->command(shard, token, body)) return;
     deferred_[shard].push_back({token, body});
+}
+
+void SessionDesk::return_job(Client& client, cluster::FailedJob job) {
+    if (!client.session.attached) return;
+    const cluster::Ack body{client.session.id, client.session.epoch, {}, {std::move(job)}};
+    send_or_defer(client.session.shard, begin(client, Acking{}), body);
 }
 
 // One lane that stays full holds up nothing of other shards.

@@ -33,6 +33,7 @@ class SessionDesk {
     // an earlier connection had it accepted.
     void forget(Client& client, PacketId packet_id);
     void acknowledge(Client& client, MessageNumber number, AckKind kind);
+    void return_job(Client& client, cluster::FailedJob job);
     void window_open(Client& client);
     // Commits the acknowledgements of a client, even none. With a token other than 0 it answers by
     // InternalClient::on_fenced(). False: the lane is full.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/frontend/envelope_sender.h"
+#include "broker/frontend/job_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "broker/mqtt/pending_queue.h"
 #include "proto/base/assert.h"
@@ -51,7 +52,8 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
         if (!answered) return found->channel().count_drop(DropCause::Denied);
         return shared_settled(shared_ticket(delivery), AckKind::Denied);
     }
-    if (member->window != found->channel().window()) subscriptions_.tell_window(*found);
+    if (member->window != jobs_.window_of(*found, delivery.group_hash))
+        subscriptions_.tell_window(*found);
     const uint64_t ticket = shared_ticket(delivery);
     Offer offer;
     offer.message = &*message;
@@ -66,7 +68,19 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     const bool keeps =
         delivery.ordered && found->channel().queued_bytes() + PendingQueue::cost(offer) <=
                                 found->channel().queue_limits().bytes_max;
-    if (answered && !found->session.durable && !has_room(*found, keeps)) {
+    const bool is_job = delivery.qos == mqtt::QoS::AtLeastOnce &&
+                        jobs_.settings_of(*found, delivery.group_hash) != nullptr;
+    JobDesk::Turn turn = JobDesk::Turn::Now;
+    // No deadline would free a job from a window that overdue ones have filled.
+    const bool may_hang = is_job && found->worker() != nullptr && found->worker()->told.overdue > 0;
+    if (answered && !found->session.durable && !has_room(*found, keeps && !may_hang)) {
+        turn = JobDesk::Turn::NoRoom;
+    } else if (is_job) {
+        turn = jobs_.begin(*found, ticket, delivery.group_hash, *message);
+    }
+    if (turn == JobDesk::Turn::Later)
+        return jobs_.hold(*found, ticket, delivery.group_hash, offer, false);
+    if (turn == JobDesk::Turn::NoRoom) {
         // The member's window is full, so the group shall pick another member.
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
@@ -137,6 +151,15 @@ void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
     if (kind == AckKind::Dropped) ack.kind = cluster::SharedAck::Kind::Dropped;
     if (kind == AckKind::Denied) ack.kind = cluster::SharedAck::Kind::Denied;
     loop_.port->shared_ack(ack);
+}
+
+void SharedDeliveries::return_job(uint64_t ticket, cluster::JobFailure failure) {
+    if (failure.cause == cluster::JobFailure::Cause::Unsent)
+        return shared_settled(ticket, AckKind::Unsent);
+    loop_.port->shared_ack({.shard = ShardId(static_cast<uint32_t>(ticket & kShardMask)),
+                            .ticket = ticket >> kShardBits,
+                            .kind = cluster::SharedAck::Kind::Failed,
+                            .failure = std::move(failure)});
 }
 
 void SharedDeliveries::tell_room() {

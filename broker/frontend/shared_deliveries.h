@@ -13,15 +13,21 @@
 namespace quorate::broker {
 
 class EnvelopeSender;
+class JobDesk;
 
 class SharedDeliveries {
   public:
     SharedDeliveries(LoopContext& loop, AccessDesk& access, SubscriptionDesk& subscriptions,
-                     EnvelopeSender& envelopes)
-        : loop_(loop), access_(access), subscriptions_(subscriptions), envelopes_(envelopes) {}
+                     EnvelopeSender& envelopes, JobDesk& jobs)
+        : loop_(loop),
+          access_(access),
+          subscriptions_(subscriptions),
+          envelopes_(envelopes),
+          jobs_(jobs) {}
 
     void on_shared(const cluster::SharedDelivery& delivery);
     void shared_settled(uint64_t ticket, AckKind kind);
+    void return_job(uint64_t ticket, cluster::JobFailure failure);
     // Records that the member has settled a message or made room in its window. For a second,
     // messages may then queue behind its full window; see has_room().
     void note_progress(Client& client) const;
@@ -44,6 +50,7 @@ class SharedDeliveries {
     AccessDesk& access_;
     SubscriptionDesk& subscriptions_;
     EnvelopeSender& envelopes_;
+    JobDesk& jobs_;
     const uint64_t no_group_ = hash64(std::string_view());
     std::vector<NoRoom> no_room_;
 };

@@ -6,6 +6,7 @@
 
 #include "broker/frontend/connection_log.h"
 #include "broker/frontend/event_notices.h"
+#include "broker/frontend/job_desk.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/retained_desk.h"
@@ -38,11 +39,29 @@ bool applied(cluster::AnswerCode code) {
     return code == cluster::AnswerCode::Applied || code == cluster::AnswerCode::Duplicate;
 }
 
-// Turns EMQX's `$queue/NAME` and `$queue/NAME/FILTER` into the `$share/` form of a queue that
-// allows them. It comes first, so rights and sessions know only that form.
+// Returns the queue that allows EMQX's `$q/FILTER`. If several do, it is the first by name.
+const cluster::QueueRecord* queue_by_filter(const cluster::QueueTable& queues, const Client& client,
+                                            std::string_view filter) {
+    const auto fits = [filter](const cluster::QueueRecord& each) {
+        return each.emqx && each.filter == filter;
+    };
+    if (const mqtt::Mount* const tenant = client.tenant()) {
+        const auto own = queues.of_tenant(tenant->tenant());
+        const auto found = std::ranges::find_if(own, fits);
+        return found != own.end() ? &*found : nullptr;
+    }
+    const auto found = std::ranges::find_if(queues.all(), [&](const cluster::QueueRecord& each) {
+        return fits(each) && mqtt::tenant_of_share_name(each.name).empty();
+    });
+    return found != queues.all().end() ? &*found : nullptr;
+}
+
+// Turns EMQX's `$queue/NAME`, `$queue/NAME/FILTER` and `$q/FILTER` into the `$share/` form of a
+// queue that allows them. It comes first, so rights and sessions know only that form.
 template <typename Entry>
 void resolve_queue_alias(const LoopContext& loop, const Client& client, Entry& entry) {
-    if (loop.options.queues == nullptr || entry.share_name.empty()) return;
+    constexpr std::string_view kByFilter = "$q/";
+    if (loop.options.queues == nullptr) return;
     const mqtt::Mount* const mount = client.mount();
     const auto own = [mount](std::string_view stored) {
         return mount != nullptr ? mount->own_topic(stored) : stored;
@@ -50,8 +69,17 @@ void resolve_queue_alias(const LoopContext& loop, const Client& client, Entry& e
     const auto stored_name = [mount](std::string_view name) {
         return mount != nullptr ? mount->share_name(name) : std::string(name);
     };
-    if (entry.share_name != stored_name("$queue")) return;
     const std::string_view written = own(entry.filter);
+    if (entry.share_name.empty() && written.starts_with(kByFilter)) {
+        const std::string_view rest = written.substr(kByFilter.size());
+        const std::string filter = mount != nullptr ? mount->topic(rest) : std::string(rest);
+        const auto* const found = queue_by_filter(*loop.options.queues, client, filter);
+        if (found == nullptr) return;
+        entry.share_name = found->name;
+        entry.filter = filter;
+        return;
+    }
+    if (entry.share_name.empty() || entry.share_name != stored_name("$queue")) return;
     const std::string_view name = written.substr(0, written.find('/'));
     const cluster::QueueRecord* const queue = loop.options.queues->find(stored_name(name));
     if (queue == nullptr || !queue->emqx || own(queue->filter).empty()) return;
@@ -389,7 +417,7 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     body.destination = cluster::Destination::to_connection(client.ref());
     body.best_qos = qos;
     body.serial = RouteSerial(next_serial_++);
-    body.window = client.channel().window();
+    body.window = jobs_.window_of(client, hash64(*cluster::shared_group_of(filter)));
     const Principal who = client.principal();
     if (!who.anonymous()) body.settings.user = hash64(who.username);
     if (loop_.options.queue_rules != nullptr)
@@ -410,7 +438,7 @@ void SubscriptionDesk::tell_window(Client& client) {
     const bool new_grant = grants_.groups_are_behind(client);
     if (new_grant) grants_.told_groups(client, grants_.grant_of(client));
     for (Client::SharedMembership& member : client.extras().memberships) {
-        if (!new_grant && member.window == client.channel().window()) continue;
+        if (!new_grant && member.window == jobs_.window_of(client, member.group_hash)) continue;
         const cluster::Route body = member_route(client, member.filter, member.qos);
         const uint64_t token = new_grant ? grants_.next_token() : next_token();
         if (loop_.port->command(member.shard, token, body)) {
@@ -456,15 +484,16 @@ void SubscriptionDesk::on_credit() {
     }
 }
 
-std::vector<std::string> SubscriptionDesk::counting_queues(const Client& client) const {
+std::vector<std::string> SubscriptionDesk::recalled_queues(const Client& client) const {
     if (loop_.options.queues == nullptr || !client.session.durable) return {};
     std::vector<std::string> filters = groups_of(client);
-    std::erase_if(filters, [this](const std::string& filter) {
+    std::erase_if(filters, [&](const std::string& filter) {
         const auto group = mqtt::parse_filter(filter);
         const cluster::QueueRecord* const queue =
             group ? loop_.options.queues->find(group->share_name) : nullptr;
         return queue == nullptr || queue->filter != group->filter ||
-               queue->settings.deliveries_max == 0;
+               (queue->settings.deliveries_max == 0 &&
+                jobs_.settings_of(client, hash64(queue->group())) == nullptr);
     });
     return filters;
 }

@@ -33,6 +33,7 @@
 namespace quorate::broker {
 
 class EventNotices;
+class JobDesk;
 class RetainedDesk;
 class SuspensionDesk;
 class SysTopicHandler;
@@ -41,7 +42,8 @@ class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
                      HistoryReplayer& histories, SysTopicHandler& sys, SessionDesk& sessions,
-                     AccessDesk& access, EventNotices& notices, SuspensionDesk& suspensions)
+                     AccessDesk& access, EventNotices& notices, SuspensionDesk& suspensions,
+                     JobDesk& jobs)
         : loop_(loop),
           local_(local),
           retained_(retained),
@@ -50,12 +52,13 @@ class SubscriptionDesk {
           sessions_(sessions),
           access_(access),
           notices_(notices),
-          suspensions_(suspensions) {}
+          suspensions_(suspensions),
+          jobs_(jobs) {}
 
     void subscribe(Client& client, SubscribeRequest&& request);
     void unsubscribe(Client& client, UnsubscribeRequest packet);
     // See cluster::Detached::recalls.
-    [[nodiscard]] std::vector<std::string> counting_queues(const Client& client) const;
+    [[nodiscard]] std::vector<std::string> recalled_queues(const Client& client) const;
     // The connection's end: its own subscriptions and memberships end with it.
     void drop_all(Client& client);
 
@@ -192,6 +195,8 @@ class SubscriptionDesk {
                                                   const std::string& filter);
     // Entries that access rules deny have their code then. False: one waits for the auth hook.
     [[nodiscard]] bool judge(Client& client, Request& request, Slice slice);
+    // Of an allowed subscription with a share name. False: a declared queue refuses it.
+    [[nodiscard]] bool prepare_member(Client& client, SubscribeEntry& entry);
     // Of a durable session: what it is subscribed to, as far as this loop knows.
     void note_held(Client& client, const Request& request);
     void subscribe_durable(Client& client, uint64_t id, Request& request, Slice slice);
@@ -242,6 +247,7 @@ class SubscriptionDesk {
     AccessDesk& access_;
     EventNotices& notices_;
     SuspensionDesk& suspensions_;
+    JobDesk& jobs_;
     const SubscriptionLimits& limits_ = loop_.options.subscriptions;
     GrantDesk grants_{loop_, access_};
     uint64_t next_token_ = 2;  // even: this desk's

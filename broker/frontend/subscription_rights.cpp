@@ -2,12 +2,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/frontend/job_desk.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "broker/frontend/suspension_desk.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -20,19 +22,33 @@ void log_revoked(const Log& log, const Client& client, std::string_view filter) 
              {{"client", client.client_id()}, {"filter", filter}});
 }
 
-// A declared queue keeps a message until it is acknowledged, which such a member never does.
-bool refuses_qos0(LoopContext& loop, Client& client, const SubscribeEntry& entry) {
-    if (entry.qos != mqtt::QoS::AtMostOnce || loop.options.queues == nullptr ||
-        loop.options.queues->of_group(entry.share_name, entry.filter) == nullptr)
+}  // namespace
+
+bool SubscriptionDesk::prepare_member(Client& client, SubscribeEntry& entry) {
+    const cluster::QueueTable* const queues = loop_.options.queues.get();
+    if (queues == nullptr) return true;
+    if (queues->of_group(entry.share_name, entry.filter) == nullptr) {
+        if (queues->find(entry.share_name) == nullptr) return true;
+        log_limit_on(loop_, client,
+                     {"queue_filter_differs",
+                      "a worker names a declared queue with another filter, so it forms a second "
+                      "group and gets none of the queue's jobs"},
+                     "the filter that `quoratectl queue declared` shows");
+        return true;
+    }
+    // A declared queue keeps a message until it is acknowledged, which such a member never does.
+    if (entry.qos == mqtt::QoS::AtMostOnce) {
+        log_limit_on(
+            loop_, client,
+            {"queue_member_refused", "subscription refused: a declared queue needs QoS 1 or 2"},
+            "the QoS of a queue's members (not configurable)");
         return false;
-    log_limit_on(
-        loop, client,
-        {"queue_member_refused", "subscription refused: a declared queue needs QoS 1 or 2"},
-        "the QoS of a queue's members (not configurable)");
+    }
+    // MQTT forbids giving a QoS 2 delivery to a second client [MQTT-4.8.2-5].
+    entry.qos = mqtt::QoS::AtLeastOnce;
+    jobs_.join(client, hash64(entry.share_name + "/" + entry.filter));
     return true;
 }
-
-}  // namespace
 
 SubscribeEntry SubscriptionDesk::entry_of(const std::string& whole_filter, mqtt::QoS qos) {
     SubscribeEntry entry;
@@ -80,7 +96,8 @@ bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
             access_.count_denial(client, true, whole_filter(entry.share_name, entry.filter),
                                  access_.denial(client, verdict, entry.filter));
         }
-        if (verdict.allowed && refuses_qos0(loop_, client, entry)) {
+        if (verdict.allowed && !entry.share_name.empty() &&
+            !prepare_member(client, request.entries[i])) {
             request.codes[i] = mqtt::ReasonCode::ImplementationSpecificError;
             continue;
         }
@@ -102,6 +119,8 @@ void SubscriptionDesk::on_cleared(const Client& client) {
 void SubscriptionDesk::resumed(Client& client, const cluster::AttachResult& session) {
     for (const cluster::HeldSubscription& each : session.subscriptions) {
         held_[client.slot()].emplace(each.filter, each.qos);
+        if (const auto group = cluster::shared_group_of(each.filter))
+            jobs_.join(client, hash64(*group));
         if (access_.asks_hook(client))
             access_.on_subscribed(client, entry_of(std::string(each.filter), each.qos), nullptr);
     }

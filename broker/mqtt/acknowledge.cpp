@@ -57,7 +57,9 @@ void Channel::on_puback(const mqtt::Ack& ack) {
         fail(CloseKind::ProtocolError, ReasonCode::ProtocolError, "PUBACK for a QoS 2 message");
         return;
     }
-    settle(*number, mqtt::is_failure(ack.reason) ? AckKind::Refused : AckKind::Puback);
+    if (!mqtt::is_failure(ack.reason)) return settle(*number, AckKind::Puback);
+    host_.on_refusal(ack.reason, ack.properties.text(mqtt::PropertyId::ReasonString).value_or(""));
+    settle(*number, AckKind::Refused);
 }
 
 void Channel::on_pubrec(const mqtt::Ack& ack) {
@@ -151,11 +153,16 @@ void Channel::after_acks(LoopTime now) {
 }
 
 void Channel::resize_window(uint32_t size) {
+    if (size < window()) size = std::max<uint32_t>(size, host_.window_min());
     const auto limit = static_cast<uint16_t>(std::min<uint32_t>(size, window_size_));
     if (limit == window()) return;
     window_.set_limit(limit);
     host_.on_window_resized();
     start_window_watch();
+}
+
+void Channel::widen_window() {
+    if (adapts_ && host_.window_min() > window()) resize_window(host_.window_min());
 }
 
 void Channel::start_window_watch() {

@@ -200,6 +200,13 @@ class Channel {
     [[nodiscard]] bool may_park(const mqtt::MessageView& message) const;
     // As deliver(). Requires: may_park().
     DeliverResult park(LoopTime now, const Delivery& delivery);
+    // Keeps a place in the window for a message that the host holds back, and later delivers or
+    // cancels. Requires: deliver() would take it.
+    void reserve(const Delivery& delivery);
+    void deliver_reserved(Delivery delivery);
+    void cancel_reserved(MessageNumber number);
+    // Call it when ChannelHost::window_min() has risen.
+    void widen_window();
     // A `reject` queue that is more than half full.
     [[nodiscard]] bool crowded() const;
     // What its queue takes of the node's budget, with its share of what several queues hold.

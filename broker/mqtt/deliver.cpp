@@ -45,6 +45,20 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
                                                    : DeliverResult::OutOfWindow;
 }
 
+void Channel::reserve(const Delivery& delivery) {
+    fly(delivery.number.value(), Slot::Parked, 0, delivery.packet_id);
+}
+
+void Channel::deliver_reserved(Delivery delivery) {
+    delivery.packet_id = window_.id_of(delivery.number.value());
+    if (transmit(delivery) == DeliverResult::Settled) host_.window_open();
+}
+
+void Channel::cancel_reserved(MessageNumber number) {
+    window_.settle(number.value());
+    --context_.counters.in_flight;
+}
+
 void Channel::place(const Delivery& delivery, Slot slot) {
     const uint64_t number = delivery.number.value();
     if (number >= window_.next()) [[likely]] {

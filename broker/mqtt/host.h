@@ -274,6 +274,10 @@ class ChannelHost {
     // After this the host calls Channel::watch_window().
     virtual void watch_window() {}
     virtual void on_window_resized() {}
+    // An adaptive window stays this large; see Channel::widen_window().
+    [[nodiscard]] virtual uint16_t window_min() const { return 0; }
+    // It precedes the acknowledge() of a PUBACK with an error code.
+    virtual void on_refusal(mqtt::ReasonCode /*reason*/, std::string_view /*reason_string*/) {}
     // Whether the client has taken output lately, or has had none to take.
     [[nodiscard]] virtual bool reads_output() const { return false; }
     // Messages for this client were dropped.

@@ -23,6 +23,7 @@ constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS
 constexpr uint8_t kReplayed = 16;
 // The message has no payload, and is followed by the u32 place of one in the batch.
 constexpr uint8_t kSharedPayload = 32;
+constexpr uint8_t kGroupHash = 64;  // it follows the packet ID
 
 }  // namespace
 
@@ -136,9 +137,11 @@ void DeliveryBatch::add_head(const DeliveryView& delivery) {
     out.u8(static_cast<uint8_t>(
         (delivery.dup ? kDup : 0) | (delivery.pubrec_known ? kPubrecKnown : 0) |
         (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0) |
-        (delivery.replayed ? kReplayed : 0) | (delivery.payload != nullptr ? kSharedPayload : 0)));
+        (delivery.group_hash != 0 ? kGroupHash : 0) | (delivery.replayed ? kReplayed : 0) |
+        (delivery.payload != nullptr ? kSharedPayload : 0)));
     out.u8(static_cast<uint8_t>(delivery.qos));
     if (own_id) out.id(delivery.packet_id);
+    if (delivery.group_hash != 0) out.u64(delivery.group_hash);
     out.u32(static_cast<uint32_t>(delivery.subscription_ids.size()));
     for (const uint32_t id : delivery.subscription_ids)
         out.u32(id);
@@ -185,6 +188,7 @@ bool DeliveryBatch::check(RecordReader& in) {
     const uint8_t flags = in.u8();
     const uint8_t qos = in.u8();
     if ((flags & kOwnPacketId) != 0 && in.u16() == 0) return false;
+    if ((flags & kGroupHash) != 0 && in.u64() == 0) return false;
     const uint32_t ids = in.u32();
     if (ids > in.rest().size() / sizeof(uint32_t)) return false;
     (void)in.raw(ids * sizeof(uint32_t));
@@ -194,8 +198,7 @@ bool DeliveryBatch::check(RecordReader& in) {
         if (place > payloads.size() || !message || !message->payload.empty()) return false;
         if (place == payloads.size()) payloads.emplace_back();
     }
-    return message.has_value() && !in.failed() &&
-           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId | kReplayed | kSharedPayload) &&
+    return message.has_value() && !in.failed() && flags < 2 * kGroupHash &&
            qos <= static_cast<uint8_t>(mqtt::QoS::ExactlyOnce);
 }
 
@@ -213,6 +216,7 @@ DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) c
     delivery.retain = (flags & kRetain) != 0;
     delivery.qos = static_cast<mqtt::QoS>(in.u8());
     if ((flags & kOwnPacketId) != 0) delivery.packet_id = in.id<PacketId>();
+    if ((flags & kGroupHash) != 0) delivery.group_hash = in.u64();
     ids.resize(in.u32());
     for (uint32_t& id : ids)
         id = in.u32();

@@ -196,6 +196,7 @@ struct DeliveryView {
     bool published_retained = false;  // of QoS 0, set by the reader: the publisher's retain flag
     // Not null: the block that is `message.payload`, which a batch then holds and does not copy.
     const SharedBytes* payload = nullptr;
+    uint64_t group_hash = 0;  // From level 18, of a shared group's message: as in SharedDelivery.
 };
 
 struct DeliveryBatch {
@@ -260,12 +261,14 @@ struct SharedAck {
         Rejected,
         TooLarge,
         Dropped,
+        Failed,  // From level 18: a job returns with `failure`.
     };
     ShardId shard;
     uint64_t ticket = 0;
     Kind kind = Kind::Settled;
     ConnectionRef connection{};  // of Room
     Term term{};                 // of the leader whose ticket it is; 0: of this node's own
+    JobFailure failure{};
 };
 
 // A durable member of a shared group came back, or went away without leaving the group.
@@ -310,6 +313,7 @@ struct Want {
     bool again = false;  // from `next` on, also what was sent before: some of it was lost
     // The connection's present window, if that is below the one of its Attach; else 0.
     uint16_t window = 0;
+    std::optional<WorkerLoad> load{};  // From level 18, of a worker of declared queues.
 };
 
 // What a numbered delivery takes of Want::room.

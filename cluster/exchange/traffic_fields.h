@@ -49,7 +49,7 @@ inline constexpr auto kFields<CopyVerdict> = enum_up_to(CopyVerdict::Fenced);
 template <>
 inline constexpr auto kFields<HistoryCode> = enum_up_to(HistoryCode::Failed);
 template <>
-inline constexpr auto kFields<SharedAck::Kind> = enum_up_to(SharedAck::Kind::Dropped);
+inline constexpr auto kFields<SharedAck::Kind> = enum_up_to(SharedAck::Kind::Failed);
 template <>
 inline constexpr auto kFields<TransferNotice::Step> = enum_up_to(TransferNotice::Step::Resume);
 
@@ -119,13 +119,16 @@ template <>
 inline constexpr auto kFields<Want> = [](auto& io, auto& c) {
     bool has_window = c.window != 0;
     io(c.shard, c.session, c.epoch, c.next, c.credit, c.received, c.room);
-    io.bits(c.again, has_window);
+    io.bits(c.again, has_window, c.load);
     if (has_window) io.present(c.window);
+    if (c.load) io(c.load->earned, c.load->overdue, c.load->stalled);
 };
 
 template <>
-inline constexpr auto kFields<SharedAck> =
-    [](auto& io, auto& c) { io(c.shard, c.ticket, c.kind, c.connection, c.term); };
+inline constexpr auto kFields<SharedAck> = [](auto& io, auto& c) {
+    io(c.shard, c.ticket, c.kind, c.connection, c.term);
+    if (c.kind == SharedAck::Kind::Failed) io(c.failure);
+};
 
 template <>
 inline constexpr auto kFields<SharedPresence> = [](auto& io, auto& c) {

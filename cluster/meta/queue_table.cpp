@@ -10,15 +10,22 @@
 namespace quorate::cluster {
 
 std::string QueueRecord::text() const {
-    const bool marked = settings.cross_tenant != CrossTenant::Unmarked;
-    const int version = settings.chosen ? 2 : 1;
-    const std::string marks = marked ? fmt::format("{} {} ", settings.chosen ? 1 : 0,
-                                                   static_cast<unsigned>(settings.cross_tenant))
-                                     : std::string();
-    return fmt::format("{} {} {} {} {} {} {} {}{}", marked ? 3 : version,
-                       settings.limits.messages_max, settings.limits.bytes_max,
-                       static_cast<unsigned>(settings.limits.policy), settings.age_s,
-                       settings.deliveries_max, emqx ? 1 : 0, marks, filter);
+    const JobSettings& jobs = settings.jobs;
+    int version = settings.chosen ? 2 : 1;
+    if (settings.cross_tenant != CrossTenant::Unmarked) version = 3;
+    if (jobs != JobSettings()) version = 4;
+    std::string marks;
+    if (version >= 3) {
+        marks = fmt::format("{} {} ", settings.chosen ? 1 : 0,
+                            static_cast<unsigned>(settings.cross_tenant));
+    }
+    if (version == 4) {
+        marks += fmt::format("{} {} {} {} {} ", jobs.retry_delay_ms, jobs.retry_delay_max_ms,
+                             jobs.ack_timeout_ms, jobs.prefetch, jobs.persists_qos0 ? 1 : 0);
+    }
+    return fmt::format("{} {} {} {} {} {} {} {}{}", version, settings.limits.messages_max,
+                       settings.limits.bytes_max, static_cast<unsigned>(settings.limits.policy),
+                       settings.age_s, settings.deliveries_max, emqx ? 1 : 0, marks, filter);
 }
 
 std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_view text) {
@@ -40,13 +47,21 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
         return std::nullopt;
     unsigned chosen = version == 2 ? 1 : 0;
     unsigned cross = 0;
-    if (version == 3 && (!take(chosen) || !take(cross) || chosen > 1 || cross == 0 ||
-                         cross > static_cast<unsigned>(CrossTenant::Yes)))
+    if (version >= 3 &&
+        (!take(chosen) || !take(cross) || chosen > 1 || (version == 3 && cross == 0) ||
+         cross > static_cast<unsigned>(CrossTenant::Yes)))
         return std::nullopt;
+    JobSettings& jobs = settings.jobs;
+    unsigned persists = 1;
+    if (version == 4 &&
+        (!take(jobs.retry_delay_ms) || !take(jobs.retry_delay_max_ms) ||
+         !take(jobs.ack_timeout_ms) || !take(jobs.prefetch) || !take(persists) || persists > 1))
+        return std::nullopt;
+    jobs.persists_qos0 = persists == 1;
     record.filter = text;
     const std::string whole = "$share/" + record.group();
     const auto parsed = mqtt::parse_filter(whole);
-    if (version < 1 || version > 3 || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
+    if (version < 1 || version > 4 || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
         emqx > 1 || settings.limits.messages_max == 0 ||
         settings.deliveries_max > QueueSettings::kDeliveriesMax || !parsed ||
         parsed->share_name != record.name)

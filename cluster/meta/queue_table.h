@@ -3,12 +3,14 @@
 //
 //   VERSION MESSAGES BYTES POLICY AGE DELIVERIES EMQX FILTER
 //   3 MESSAGES BYTES POLICY AGE DELIVERIES EMQX CHOSEN CROSS_TENANT FILTER
+//   4 ... CHOSEN CROSS_TENANT RETRY_DELAY RETRY_DELAY_MAX ACK_TIMEOUT PREFETCH QOS0 FILTER
 //
 // All but FILTER are decimal numbers. NAME and FILTER are in their stored form, so those of a
 // tenant's queue have its prefixes (mqtt::Mount). These records need Feature::WaitingMessages.
 // VERSION is 2 if the policy is QueueSettings::chosen, which needs Feature::KeptMessages;
 // otherwise 1. The second form is for a CrossTenant other than Unmarked, and needs
-// Feature::ClosedRights.
+// Feature::ClosedRights. The third is for JobSettings other than the defaults, and needs
+// Feature::KeptMessages.
 //
 // Pure. Thread: any; immutable once shared. Errors: a malformed text yields no record. Spec: G18,
 //

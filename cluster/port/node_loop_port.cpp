@@ -11,6 +11,22 @@
 #include "proto/mqtt/publish_timeout.h"
 
 namespace quorate::cluster {
+namespace {
+
+// The filter keeps one byte, so a failure that is told again has only its cause.
+constexpr unsigned kFailureCauseShift = 4;
+
+SharedFilter::Outcome outcome_of(const SharedAck& ack) {
+    return static_cast<SharedFilter::Outcome>(
+        std::to_underlying(ack.kind) | std::to_underlying(ack.failure.cause) << kFailureCauseShift);
+}
+
+void set_outcome(SharedAck& ack, SharedFilter::Outcome outcome) {
+    ack.kind = static_cast<SharedAck::Kind>(outcome % (1U << kFailureCauseShift));
+    ack.failure.cause = static_cast<JobFailure::Cause>(outcome >> kFailureCauseShift);
+}
+
+}  // namespace
 
 NodeLoopPort::NodeLoopPort(const Context& context, LoopSink& sink)
     : PortBase(context, sink),
@@ -261,7 +277,7 @@ void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
         case SharedFilter::Kind::Settled:
             // That there was room again has been told already: so it is not waited for.
             if (verdict.outcome != static_cast<SharedFilter::Outcome>(SharedAck::Kind::NoRoom))
-                ack.kind = static_cast<SharedAck::Kind>(verdict.outcome);
+                set_outcome(ack, verdict.outcome);
             break;
         case SharedFilter::Kind::Full:
             break;
@@ -286,8 +302,7 @@ bool NodeLoopPort::awaits_gone(uint64_t publisher) const {
 void NodeLoopPort::shared_ack(const SharedAck& ack) {
     SharedAck told = ack;
     if (ack.kind != SharedAck::Kind::Room) {
-        const auto outcome = static_cast<SharedFilter::Outcome>(ack.kind);
-        const auto asker = shared_.settled(ack.ticket, outcome);
+        const auto asker = shared_.settled(ack.ticket, outcome_of(ack));
         if (!asker) return;
         told.ticket = asker->ticket;
         told.term = asker->term;

@@ -28,6 +28,9 @@ void write_entry(RecordWriter& out, const OutboxTarget& target, OutboxNumber num
     if (entry.event || entry.attempted) out.u8(1);
     if (entry.delayed) out.u8(2);
     if (entry.mark != OutboxMark::None) out.u8(static_cast<uint8_t>(entry.mark));
+    if (entry.failure.empty()) return;
+    out.u8(static_cast<uint8_t>(OutboxMark::Failed));
+    entry.failure.write(out);
 }
 
 }  // namespace
@@ -235,9 +238,11 @@ Status Outbox::load_entry(std::string_view key, std::string_view value, MessageS
     }
     if (name.kind == OutboxTargetKind::Group && !in.failed() && !in.rest().empty()) {
         const uint8_t mark = in.u8();
-        if (mark == 0 || mark > static_cast<uint8_t>(OutboxMark::TooLarge)) in.fail();
+        if (mark == 0 || mark > static_cast<uint8_t>(OutboxMark::Failed)) in.fail();
         entry.attempted = mark == 1;
-        if (!entry.attempted && !in.failed()) entry.mark = static_cast<OutboxMark>(mark);
+        if (mark == static_cast<uint8_t>(OutboxMark::Failed)) entry.failure = JobFailure::read(in);
+        if (!entry.attempted && entry.failure.empty() && !in.failed())
+            entry.mark = static_cast<OutboxMark>(mark);
     }
     const auto target = targets_.find(name);
     if (!in.finished() || version != kVersion || entry.qos > 2 || number.value() == 0 ||

@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "cluster/sessions/account.h"
+#include "cluster/sessions/job.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/topics/destination.h"
@@ -58,6 +59,7 @@ struct OutboxEntry {
     OutboxMark mark = OutboxMark::None;  // of Group: why `member` has given it back
     // Budgets charge an entry without a group to this account. load() derives it from the body.
     Account account{};
+    JobFailure failure{};  // of Group, in place of `attempted` and `mark`
 
     [[nodiscard]] bool is_will() const { return (awaited.value() & 1U) != 0; }
 };

@@ -47,7 +47,7 @@ OutboxSource OutboxSource::read(RecordReader& in) {
     source.high = in.id<OutboxNumber>();
     const uint32_t word = in.u32();
     const uint32_t count = word & ((1U << kMarkShift) - 1);
-    if (word >> kMarkShift > static_cast<uint32_t>(OutboxMark::TooLarge)) in.fail();
+    if (word >> kMarkShift > static_cast<uint32_t>(OutboxMark::Failed)) in.fail();
     if (!in.failed()) source.mark = static_cast<OutboxMark>(word >> kMarkShift);
     if (count > in.rest().size() / sizeof(uint64_t)) in.fail();
     for (uint32_t i = 0; i < count && !in.failed(); ++i) {

@@ -51,6 +51,7 @@ enum class OutboxMark : uint8_t {
     Sourceless = 1,  // a will or a client event: nobody can be refused to keep more from coming
     Rejected = 2,    // it returns from a member that has answered with an error code
     TooLarge = 3,    // it returns from a member that cannot take it
+    Failed = 4,      // it is a job whose attempt has failed
 };
 
 // Travels with every hand-over. Numbers up to `high` that `unfinished` does not name are done.

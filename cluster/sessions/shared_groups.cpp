@@ -234,13 +234,45 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
     return number;
 }
 
+void SharedGroups::list_first_retry(const SharedGroup& group, bool listed) {
+    if (group.retrying == 0) return;
+    const std::pair first(group.messages.lower_bound(kFirstRetry)->first, group.id);
+    listed ? void(first_retries_.insert(first)) : void(first_retries_.erase(first));
+}
+
+void SharedGroups::insert_retry(SharedGroup& group, MessageNumber number,
+                                const GroupMessage& message) {
+    list_first_retry(group, false);
+    count(group, message, true);
+    group.messages.emplace(number, message);
+    ++group.retrying;
+    list_first_retry(group, true);
+}
+
+void SharedGroups::push_retry(SharedGroup& group, const GroupMessage& message, ClusterTime due,
+                              storage::StateBatch& batch) {
+    MessageNumber number = retry_number(due);
+    if (const auto later = group.messages.lower_bound(retry_number(due.next()));
+        later != group.messages.begin())
+        number = std::max(number, std::prev(later)->first);
+    while (group.messages.contains(number))
+        ++number;
+    insert_retry(group, number, message);
+    // A purged job may have had this key, so it does not count as new.
+    batch.put_with(message_key(group.id, number).view(),
+                   [&](RecordWriter& out) { write_message(out, message); });
+}
+
 std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber number,
                                                Ending /*why*/, storage::StateBatch& batch) {
     const auto found = group.messages.find(number);
     if (found == group.messages.end()) return std::nullopt;
     const GroupMessage message = found->second;
     count(group, message, false);
+    const bool retries = number >= kFirstRetry;
+    if (retries) list_first_retry(group, false);
     group.messages.erase(found);
+    if (retries && --group.retrying > 0) list_first_retry(group, true);
     batch.remove(message_key(group.id, number).view());
     return message;
 }
@@ -341,9 +373,13 @@ Status SharedGroups::load_message(std::string_view key, std::string_view value,
     message.expires_at = in.id<ClusterTime>();
     message.qos = in.u8();
     if (at.failed() || !at.rest().empty() || group == nullptr || number.value() == 0 ||
-        number >= group->next || !in.finished() || version != kVersion || message.qos > 2 ||
-        !bodies.restore_reference(message.body)) {
+        (number >= group->next && number < kFirstRetry) || !in.finished() || version != kVersion ||
+        message.qos > 2 || !bodies.restore_reference(message.body)) {
         return corrupt_record("shared group message", key);
+    }
+    if (number >= kFirstRetry) {
+        insert_retry(*group, number, message);
+        return {};
     }
     count(*group, message, true);
     group->messages.emplace(number, message);

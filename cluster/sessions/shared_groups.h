@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "cluster/sessions/ending.h"
+#include "cluster/sessions/job.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/queue_settings.h"
 #include "cluster/sessions/timers.h"
@@ -33,9 +34,14 @@
 namespace quorate::cluster {
 
 struct GroupMessage {
+    GroupMessage() = default;
+    GroupMessage(BodyId its_body, uint32_t size, ClusterTime expiry, uint8_t its_qos)
+        : body(its_body), expires_at(expiry), bytes(size), qos(its_qos) {}
+
+    // In this order, an entry of SharedGroup::messages takes 64 bytes.
     BodyId body;
-    uint32_t bytes = 0;
     ClusterTime expires_at;  // 0: never
+    uint32_t bytes = 0;
     uint8_t qos = 0;
 };
 
@@ -50,6 +56,7 @@ struct SharedGroup {
     MessageNumber next{1};
     std::map<MessageNumber, GroupMessage> messages;
     uint64_t bytes = 0;
+    uint64_t retrying = 0;  // of the messages, those from kFirstRetry on
     ClusterTime purge_at;
     uint32_t cap = 0;  // above a node's budget it holds no more messages than this; 0: none
     bool dirty = false;
@@ -68,6 +75,8 @@ struct SharedGroup {
     // The tenants whose messages it stores: those of its definition, or else of any member.
     [[nodiscard]] mqtt::TenantGrant grant() const;
 
+    // Whether it has a message that waits only for a member.
+    [[nodiscard]] bool has_waiting() const { return messages.size() > retrying; }
     [[nodiscard]] bool is_part() const { return home_id != 0; }
     [[nodiscard]] bool is_spread() const { return is_part() || spread_serial != RouteSerial(); }
     [[nodiscard]] bool any_durable() const;
@@ -97,6 +106,13 @@ class SharedGroups {
 
     // Takes over the caller's reference to the body.
     MessageNumber push(SharedGroup& group, const GroupMessage& message, storage::StateBatch& batch);
+    // The same for a job that waits for its retry.
+    void push_retry(SharedGroup& group, const GroupMessage& message, ClusterTime due,
+                    storage::StateBatch& batch);
+    // The retry that is due first, and the `id` of its group.
+    [[nodiscard]] std::optional<std::pair<MessageNumber, uint64_t>> first_retry() const {
+        return first_retries_.empty() ? std::nullopt : std::optional(*first_retries_.begin());
+    }
     // The caller gets the reference to the body back.
     std::optional<GroupMessage> take(SharedGroup& group, MessageNumber number, Ending why,
                                      storage::StateBatch& batch);
@@ -132,12 +148,16 @@ class SharedGroups {
     friend class ShardInvariants;
     void index(std::string_view name);
     void count(SharedGroup& group, const GroupMessage& message, bool added);
+    void insert_retry(SharedGroup& group, MessageNumber number, const GroupMessage& message);
+    // Call it with false before the group's retries change, and with true afterwards.
+    void list_first_retry(const SharedGroup& group, bool listed);
 
     ShardUsage& usage_;
     std::map<std::string, SharedGroup, std::less<>> groups_;
     std::map<uint64_t, SharedGroup*> by_id_;
     // The filter and the name of each group, which point into the keys of groups_.
     std::set<std::pair<std::string_view, std::string_view>> by_filter_;
+    std::set<std::pair<MessageNumber, uint64_t>> first_retries_;  // one for each group that has any
     std::vector<std::string> dirty_;
     bool counters_ = false;
     uint64_t next_id_ = 1;

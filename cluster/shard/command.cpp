@@ -87,7 +87,7 @@ constexpr auto kFields<Detached> = shard_command(2, "detached", [](auto& io, aut
     bool holds_will = c.hold_will_s != 0;
     bool recalls = !c.recalls.empty();
     io(c.session, c.epoch, c.how);
-    io.bits(c.new_expiry_s, c.gateway, c.cause, holds_will, recalls);
+    io.bits(c.new_expiry_s, c.gateway, c.cause, holds_will, recalls, c.spares);
     if (c.new_expiry_s) io(*c.new_expiry_s);
     if (!c.new_expiry_s) io.unused(sizeof(uint32_t));
     io(c.highest_written);
@@ -146,8 +146,13 @@ template <>
 constexpr auto kFields<AckItem> = [](auto& io, auto& c) { io(c.number, c.kind); };
 
 template <>
-constexpr auto kFields<Ack> =
-    shard_command(7, "ack", [](auto& io, auto& c) { io(c.session, c.epoch, c.items); });
+constexpr auto kFields<FailedJob> = [](auto& io, auto& c) { io(c.number, c.failure); };
+
+template <>
+constexpr auto kFields<Ack> = shard_command(7, "ack", [](auto& io, auto& c) {
+    io(c.session, c.epoch, c.items);
+    io.tail(c.failed);
+});
 
 template <>
 constexpr auto kFields<OutboxPut> = shard_command(
@@ -224,7 +229,7 @@ constexpr auto kFields<GroupPick> = shard_command(18, "group-pick", [](auto& io,
 template <>
 constexpr auto kFields<OutboxReturn> = shard_command(19, "outbox-return", [](auto& io, auto& c) {
     io(c.target, c.numbers);
-    io.tail(c.cause);
+    io.tail(c.cause, c.failure);
 });
 
 template <>
@@ -359,8 +364,11 @@ constexpr auto kFields<DeclareQueue> = shard_command(43, "declare-queue", [](aut
 });
 
 template <>
-constexpr auto kFields<TakeFromGroup> =
-    shard_command(44, "take-from-group", [](auto& io, auto& c) { io(c.group, c.before, c.to); });
+constexpr auto kFields<TakeFromGroup> = shard_command(44, "take-from-group", [](auto& io, auto& c) {
+    io(c.group, c.before, c.to);
+    io.tail(c.numbers);
+    io.require(c.numbers.size() <= TakeFromGroup::kStep);
+});
 
 template <>
 constexpr auto kFields<SendToDevice> = shard_command(45, "send-command", [](auto& io, auto& c) {

@@ -22,6 +22,7 @@
 #include "cluster/sessions/delayed_messages.h"
 #include "cluster/sessions/device_commands.h"
 #include "cluster/sessions/gateway_request.h"
+#include "cluster/sessions/job.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/sessions/queue_settings.h"
 #include "cluster/sessions/session_grants.h"
@@ -129,9 +130,10 @@ struct Detached {
     // The broker has sent the client away: its will waits at least this long, even if the session
     // ends, and any connection of its client ID cancels it.
     uint32_t hold_will_s = 0;
-    // The "$share/..." filters of queues that count attempts. What the session holds of them
-    // returns at once.
+    // The "$share/..." filters of declared queues. What the session holds of them returns at once.
     std::vector<std::string> recalls{};
+    // From level 18 an Ack has named the guilty jobs before, so the recalled ones count no attempt.
+    bool spares = false;
 };
 
 struct SubscriptionRequest {
@@ -216,10 +218,16 @@ struct AckItem {
     AckKind kind = AckKind::Puback;
 };
 
+struct FailedJob {
+    MessageNumber number;
+    JobFailure failure;
+};
+
 struct Ack {
     SessionId session;
     Epoch epoch;
     std::vector<AckItem> items;
+    std::vector<FailedJob> failed{};  // From level 18: these return to their queues.
 };
 
 // A PUBLISH of QoS 2 from a durable session.
@@ -276,6 +284,7 @@ struct OutboxReturn {
     OutboxTarget target;
     std::vector<OutboxNumber> numbers;
     ReturnCause cause = ReturnCause::Unsent;
+    JobFailure failure{};  // From level 18: they are jobs, and `cause` does not count.
 };
 
 // At the shard of a filter, at `wildcards`, or (filter "$share/name/filter", destination a Session
@@ -580,13 +589,16 @@ struct DeclareQueue {
 };
 
 // By an administrator: takes the oldest messages below `before` from a declared queue, kStep of
-// them at most. From level 18 it purges any group. LimitExceeded: the outbox has no room now.
+// them at most. From level 18 it purges any group, and then also the jobs that wait for a retry.
+// LimitExceeded: the outbox has no room now.
 struct TakeFromGroup {
     static constexpr uint32_t kStep = 4096;  // part of the stored format
 
     std::string_view group;
     MessageNumber before;
     std::string_view to{};  // the group that gets them; empty: they are purged
+    // From level 18, if not empty: it takes these, and `before` does not count.
+    std::vector<MessageNumber> numbers{};
 };
 
 // A message for one session, whatever that has subscribed to. NotFound: there is no such

@@ -291,7 +291,7 @@ void ShardState::Impl::on(const Detached& body) {
     const bool transient = session->gateway() != nullptr && session->gateway()->transient;
     if (session->waiting && transient) release_association(*session);
     detach(*session, {how, cause_of(*session, how, body.cause), body.new_expiry_s,
-                      body.highest_written, body.hold_will_s, body.recalls});
+                      body.highest_written, body.hold_will_s, body.recalls, body.spares});
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
 }
 
@@ -307,7 +307,7 @@ void ShardState::Impl::detach(Session& session, const Parting& parting) {
     if (session.durable) detach_queue(session, parting.highest_written);
     if (session.durable) settle_dead_letters(session);
     for (const std::string& filter : parting.recalls) {
-        if (session.durable) recall_unacknowledged(session, filter);
+        if (session.durable) recall_unacknowledged(session, filter, parting.spares);
     }
     release_held(session);  // limits, budgets and administrators see only the queue
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
@@ -587,6 +587,7 @@ void ShardState::Impl::on(const Tick&) {
     }
     budget -= retained_.purge(message_now(), budget, *batch_);
     histories_.expire(now_, *batch_);
+    release_retries();
     const auto next = next_deadline();
     if (next && *next <= now_) actions_->work_left = true;
     answer(AnswerCode::Applied);

@@ -652,7 +652,12 @@ ShardState::GroupQueue ShardState::Impl::queue_of(const SharedGroup& group) cons
     queue.held = held.entries;
     queue.held_bytes = held.bytes;
     if (group.messages.empty()) return queue;
-    queue.last = group.messages.rbegin()->first;
+    queue.retrying = group.retrying;
+    if (group.has_waiting()) {
+        const auto end =
+            group.retrying == 0 ? group.messages.end() : group.messages.lower_bound(kFirstRetry);
+        queue.last = std::prev(end)->first;
+    }
     queue.first = group.messages.begin()->first;
     return queue;
 }

@@ -205,6 +205,7 @@ class ShardState::Impl {
         std::optional<MessageNumber> highest_written{};  // none: not known
         uint32_t hold_will_s = 0;
         std::span<const std::string> recalls{};
+        bool spares = false;
     };
 
     // In shard_state.cpp: answering.
@@ -319,7 +320,12 @@ class ShardState::Impl {
     void trim_dead_letters(SharedGroup& group);
     // They go to the homes of their groups, with one more attempt each.
     void return_unacknowledged(std::vector<OutboxEntry> entries);
-    void recall_unacknowledged(Session& session, std::string_view filter);
+    void recall_unacknowledged(Session& session, std::string_view filter, bool spares);
+    // False: the session has no such message from a group.
+    [[nodiscard]] bool return_failed(Session& session, const FailedJob& job);
+    // Moves the retries that are due to the ends of their queues.
+    void release_retries();
+    void take_from_group(SharedGroup& group, MessageNumber number, std::string_view to);
 
     // In shard_delayed.cpp.
     void release_delayed(DelayedMessages::Entry due);
@@ -534,7 +540,8 @@ class ShardState::Impl {
     // Queues a message that the group has admitted, or hands it to the member that was picked.
     void take_into_group(SharedGroup& group, const EnqueueGroup& body,
                          const mqtt::MessageView& view);
-    void push_group(SharedGroup& group, const GroupMessage& message);
+    // With a delay, the message is a job that waits for its retry.
+    void push_group(SharedGroup& group, const GroupMessage& message, uint64_t delay_ms = 0);
     // An entry that its member did not take; it was admitted before, so no limit applies.
     void return_to_queue(const OutboxEntry& entry);
     void drop_from_group(SharedGroup& group, MessageNumber number, DropReason reason);

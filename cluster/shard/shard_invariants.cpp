@@ -384,11 +384,18 @@ class ShardInvariants {
         for (const auto& [number, message] : group.messages) {
             bytes += message.bytes;
             references_.push_back(message.body);
-            require(number < group.next, "a message has a number that will be given again");
+            require(number < group.next || number >= kFirstRetry,
+                    "a message has a number that will be given again");
             require(message.expires_at == ClusterTime() || group.purge_at != ClusterTime(),
                     "no timer would purge its expired messages");
         }
         require(bytes == group.bytes, "its queue is miscounted");
+        const auto retry = group.messages.lower_bound(kFirstRetry);
+        require(std::cmp_equal(std::distance(retry, group.messages.end()), group.retrying),
+                "its retries are miscounted");
+        require(
+            group.retrying == 0 || shard_.groups_.first_retries_.contains({retry->first, group.id}),
+            "nothing would release its retries");
         expect_timer(group.purge_at, TimerKind::GroupPurge, group.id);
     }
 

@@ -387,6 +387,9 @@ void ShardState::Impl::on(const Ack& body) {
     for (const AckItem& item : body.items) {
         if (!acknowledge(*session, item)) ++result.ignored;
     }
+    for (const FailedJob& job : body.failed) {
+        if (!return_failed(*session, job)) ++result.ignored;
+    }
     advance_window(*session);
     result.first_unacked = session->durable->queue.first_unacked();
     result.next = session->durable->queue.next();

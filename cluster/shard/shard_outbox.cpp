@@ -236,18 +236,21 @@ void ShardState::Impl::take_into_group(SharedGroup& group, const EnqueueGroup& b
     const uint32_t bytes = mqtt::counted_size(body.message);
     const GroupMessage message{bodies_.add(body.message, *batch_), bytes,
                                expiry_of(lifetime_in(group, view)), static_cast<uint8_t>(view.qos)};
+    const bool failed = group.declared && body.source && body.source->mark == OutboxMark::Failed;
+    const uint64_t delay_ms =
+        failed ? group.declared->jobs.delay_after(std::max(Denials::attempts_of(view), 1U)) : 0;
     // An earlier pick may have found no room (G15).
-    const bool overtakes = options_.has(ShardRules::LayoutBounds) && !group.messages.empty();
+    const bool overtakes = options_.has(ShardRules::LayoutBounds) && group.has_waiting();
     const bool picked = body.member && !overtakes && group.find(*body.member) != nullptr;
     const auto local = picked ? local_member(group, *body.member) : std::nullopt;
-    if (local && has_window(*local->session) && group.messages.empty()) {
+    if (local && has_window(*local->session) && !group.has_waiting()) {
         result.delivered = true;
         queue_picked(*local, message, view.retain);
     } else if (picked && !local && outbox_.takes_pick(*body.member, bytes)) {
         put_picked(group, message, *body.member);
     } else {
         result.number = group.next;
-        push_group(group, message);
+        push_group(group, message, delay_ms);
     }
     if (group.declared && group.declared->dead_letters) trim_dead_letters(group);
     // Parts would go on filling the home, where only owners meet its limits.
@@ -255,8 +258,15 @@ void ShardState::Impl::take_into_group(SharedGroup& group, const EnqueueGroup& b
     answer(AnswerCode::Applied, result);
 }
 
-void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& message) {
-    groups_.push(group, message, *batch_);
+void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& message,
+                                  uint64_t delay_ms) {
+    if (delay_ms == 0) {
+        groups_.push(group, message, *batch_);
+    } else {
+        // The Raft entry's time is rounded down, so add 1 ms: the retry must never be early.
+        groups_.push_retry(group, message, ClusterTime(message_now().value() + delay_ms + 1),
+                           *batch_);
+    }
     if (group.settings.limits && group.settings.limits->total_bytes != 0) ++metered_;
     actions_->group_messages.push_back(group.name);
     const ClusterTime at = deadline_of(message.expires_at);
@@ -382,6 +392,10 @@ void ShardState::Impl::on(const OutboxReturn& body) {
         if (!entry) continue;
         if (entry->group.empty()) {
             return_direct(std::move(*entry), body.cause);
+        } else if (!body.failure.empty()) {
+            entry->failure = body.failure;
+            entry->granted.reset();
+            return_to_group(share_filter_of(entry->group), *entry);
         } else if (body.cause == ReturnCause::Unacknowledged) {
             unacknowledged.push_back(std::move(*entry));
         } else if (body.cause == ReturnCause::Denied ||

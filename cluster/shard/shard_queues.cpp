@@ -129,14 +129,15 @@ void ShardState::Impl::return_unacknowledged(std::vector<OutboxEntry> entries) {
     std::ranges::for_each(suspects, give_back);
 }
 
-void ShardState::Impl::recall_unacknowledged(Session& session, std::string_view filter) {
+void ShardState::Impl::recall_unacknowledged(Session& session, std::string_view filter,
+                                             bool spares) {
     const auto found = session.durable->subscriptions.find(filter);
     if (found == session.durable->subscriptions.end() || found->second.share == 0) return;
     const uint16_t share = found->second.share;
     SessionQueue& queue = session.durable->queue;
     std::vector<MessageNumber> sent;
     queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
-        if (number > queue.sent_mark()) return false;
+        if (spares || number > queue.sent_mark()) return false;
         if (entry.share == share && entry.qos == mqtt::QoS::AtLeastOnce) sent.push_back(number);
         return true;
     });
@@ -151,26 +152,75 @@ void ShardState::Impl::recall_unacknowledged(Session& session, std::string_view 
     return_unacknowledged(std::move(entries));
 }
 
+bool ShardState::Impl::return_failed(Session& session, const FailedJob& job) {
+    const SessionQueue& queue = session.durable->queue;
+    const QueuedMessage* const found = queue.find(job.number);
+    if (found == nullptr || job.number > queue.sent_mark() || found->share == 0 ||
+        found->qos != mqtt::QoS::AtLeastOnce)
+        return false;
+    const QueuedMessage taken = take_entry(session, job.number, Ending::moved());
+    OutboxEntry entry{taken.body,
+                      taken.bytes,
+                      taken.expires_at,
+                      static_cast<uint8_t>(taken.qos),
+                      {},
+                      Destination::to_session(identity_.shard, session.id)};
+    entry.failure = job.failure;
+    return_to_group(session.durable->shares.at(taken.share), std::move(entry));
+    ++session.attachment->acknowledged;
+    ++actions_->acknowledged;
+    return true;
+}
+
+void ShardState::Impl::release_retries() {
+    constexpr uint32_t kRetriesStep = 1024;  // part of the stored format
+    for (uint32_t step = 0; step < kRetriesStep; ++step) {
+        const auto first = groups_.first_retry();
+        if (!first || retry_due(first->first) > message_now()) return;
+        SharedGroup& group = *groups_.find(first->second);
+        push_group(group, *groups_.take(group, first->first, Ending::moved(), *batch_));
+    }
+}
+
+void ShardState::Impl::take_from_group(SharedGroup& group, MessageNumber number,
+                                       std::string_view to) {
+    if (to.empty()) return drop_from_group(group, number, DropReason::Purged);
+    const GroupMessage message = *groups_.take(group, number, Ending::moved(), *batch_);
+    return_to_group(share_filter_of(to),
+                    {message.body, message.bytes, message.expires_at, message.qos, {}, {}});
+    ++counters_.dead_letters_taken;
+}
+
 void ShardState::Impl::on(const TakeFromGroup& body) {
     SharedGroup* group = groups_.find(body.group);
     const bool redrives = !body.to.empty();
     if (group == nullptr || (!group->declared && (redrives || !keeps_messages())))
         return answer(AnswerCode::NotFound);
     if (redrives && !outbox_.takes_outputs()) return answer(AnswerCode::LimitExceeded);
-    const std::string filter = share_filter_of(body.to);
-    for (uint32_t step = 0; step < TakeFromGroup::kStep && !group->messages.empty(); ++step) {
-        const MessageNumber number = group->messages.begin()->first;
-        if (number >= body.before) break;
-        if (!redrives) {
-            drop_from_group(*group, number, DropReason::Purged);
-            continue;
-        }
-        const GroupMessage message = *groups_.take(*group, number, Ending::moved(), *batch_);
-        return_to_group(filter,
-                        {message.body, message.bytes, message.expires_at, message.qos, {}, {}});
-        ++counters_.dead_letters_taken;
+    for (const MessageNumber number : body.numbers) {
+        if (group->messages.contains(number)) take_from_group(*group, number, body.to);
+    }
+    for (uint32_t step = 0; step < TakeFromGroup::kStep && body.numbers.empty(); ++step) {
+        auto next = group->messages.begin();
+        if (next != group->messages.end() && next->first >= body.before)
+            next = group->messages.lower_bound(kFirstRetry);
+        if (next == group->messages.end()) break;
+        take_from_group(*group, next->first, body.to);
     }
     answer(AnswerCode::Applied);
+}
+
+std::optional<uint64_t> ShardState::oldest_job_ms(std::string_view group,
+                                                  ClusterTime leader_now) const {
+    std::optional<uint64_t> oldest;
+    const auto note = [&oldest](MessageNumber, const mqtt::MessageView& message) {
+        if (const auto at = job_queued_at_ms(message)) oldest = std::min(*at, oldest.value_or(*at));
+        return false;
+    };
+    // A read that fails is reported when the job is picked.
+    for (const MessageNumber from : {MessageNumber(), kFirstRetry})
+        (void)read_group(group, from, 1, leader_now, note);
+    return oldest;
 }
 
 void ShardState::add_declared_backlogs(std::map<std::string, uint64_t>& sums) const {

@@ -627,6 +627,8 @@ Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after,
         view.message = *message;
         view.delayed = entry.delayed;
         view.attempted = entry.attempted;
+        if (!entry.failure.empty()) view.failure = &entry.failure;
+        if (entry.failure.counts()) view.source.mark = OutboxMark::Failed;
         if (!entry.delayed) {
             view.message.message_expiry_s =
                 remaining(entry.expires_at, impl_->message_time(leader_now));
@@ -715,13 +717,15 @@ std::vector<std::string> ShardState::groups_near(std::string_view topic) const {
 
 Status ShardState::read_group(
     std::string_view name, MessageNumber from, uint32_t max_count, ClusterTime leader_now,
-    const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit) const {
+    const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit,
+    MessageNumber before) const {
     ASSERT(impl_->store_ != nullptr, "read before load");
     const SharedGroup* group = impl_->groups_.find(name);
     if (group == nullptr) return {};
     std::string scratch;
     uint32_t count = 0;
     for (auto at = group->messages.lower_bound(from); at != group->messages.end(); ++at) {
+        if (at->first >= before) break;
         const GroupMessage& queued = at->second;
         if (queued.expires_at.value() != 0 && queued.expires_at <= impl_->message_time(leader_now))
             continue;

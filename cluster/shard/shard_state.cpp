@@ -436,7 +436,9 @@ std::optional<ClusterTime> ShardState::Impl::next_deadline() const {
     auto retained = retained_.next_expiry();
     if (retained) retained = deadline_of(*retained);
     std::optional<ClusterTime> earliest = timers_.next();
-    for (const auto& at : {retained, histories_.next_expiry()}) {
+    const auto retry = groups_.first_retry().transform(
+        [this](const auto& first) { return deadline_of(retry_due(first.first)); });
+    for (const auto& at : {retained, histories_.next_expiry(), retry}) {
         if (at && (!earliest || *at < *earliest)) earliest = at;
     }
     return earliest;

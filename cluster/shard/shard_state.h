@@ -313,6 +313,7 @@ struct OutboxEntryView {
     std::optional<mqtt::QoS> granted{};  // of Node targets, if it was stored
     bool delayed = false;                // these two are as in OutboxEntry
     bool attempted = false;
+    const JobFailure* failure = nullptr;  // null unless a job returns with one
 };
 
 // Views live during the callback.
@@ -630,7 +631,7 @@ class ShardState {
         uint64_t bytes = 0;
         QueueLimits limits;
         uint32_t cap = 0;       // see CapQueue
-        MessageNumber last{};   // the newest that is queued; 0: none
+        MessageNumber last{};   // the newest that waits for no retry; 0: none
         MessageNumber first{};  // the oldest
         GroupRole role = GroupRole::Whole;
         bool has_rules = false;                   // of some member
@@ -638,6 +639,7 @@ class ShardState {
         uint64_t held = 0;  // in the outbox: they count against the cap, but not the limits
         uint64_t held_bytes = 0;
         bool never_drops = false;  // When it is full it refuses, also without a connected member.
+        uint64_t retrying = 0;     // of the messages; see kFirstRetry
 
         // Whether it has reached a limit or its cap.
         [[nodiscard]] bool full() const {
@@ -674,9 +676,14 @@ class ShardState {
     // As queue_page_before().
     [[nodiscard]] MessageNumber group_page_before(std::string_view group, MessageNumber before,
                                                   uint32_t max_count, uint64_t max_bytes) const;
-    Status read_group(
-        std::string_view group, MessageNumber from, uint32_t max_count, ClusterTime leader_now,
-        const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit) const;
+    Status read_group(std::string_view group, MessageNumber from, uint32_t max_count,
+                      ClusterTime leader_now,
+                      const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit,
+                      MessageNumber before = MessageNumber(UINT64_MAX)) const;
+    // The job_queued_at_ms() of the next waiting job or the next retry, whichever is earlier. It
+    // reads the store.
+    [[nodiscard]] std::optional<uint64_t> oldest_job_ms(std::string_view group,
+                                                        ClusterTime leader_now) const;
 
     // Watching.
     [[nodiscard]] const ShardCounters& counters() const;

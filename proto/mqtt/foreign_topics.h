@@ -24,6 +24,13 @@ inline constexpr auto kForeignTopics = std::to_array<ForeignTopic>({
     {"$exclusive/",
      "exclusive subscriptions are not supported; $share/NAME/FILTER gives each message to one "
      "member"},
+    {"$q/", "declare a queue with this filter and --emqx, or subscribe to $share/NAME/FILTER"},
+    {"$oshare/",
+     "use $share/NAME/FILTER; shared.strategy: hash_clientid keeps each publisher's order"},
+    {"$SharedSubscription/", "use $share/NAME/FILTER"},
+    {"$local/", "every subscription gets the messages of all nodes; leave the prefix out"},
+    {"$noexport/", "every subscription is part of the cluster; leave the prefix out"},
+    {"$stream/", "a history keeps messages for later reading; see quoratectl history"},
     {"$SYS/brokers/", kUseClientEvents},
     {"$events/client_", kUseClientEvents},
     {"$events/client/connected", kUseClientEvents},

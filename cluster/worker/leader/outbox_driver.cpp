@@ -166,6 +166,8 @@ void OutboxDriver::expire(const OutboxTarget& target, const OutboxEntryView& ent
 }
 
 std::string OutboxDriver::encode(const OutboxTarget& target, const OutboxEntryView& entry) const {
+    if (entry.failure != nullptr)
+        return failed_job(entry.message, *entry.failure, entry.member, shared_.wall_ms());
     if (target.kind == OutboxTargetKind::Group && entry.member.kind != DestinationKind::Shard)
         return Denials::add(entry.message, entry.member);
     if (entry.attempted) return Denials::add_attempt(entry.message);

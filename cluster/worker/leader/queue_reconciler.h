@@ -72,6 +72,17 @@ class QueueReconciler {
     // A missing definition deletes no message, so such a queue ends only when it is empty. While
     // this returns true, follow() has to be called again and again.
     [[nodiscard]] bool awaits_an_end() const { return !deleted_.empty(); }
+    [[nodiscard]] bool follows(const QueueDefinitions::Known& known) const {
+        return followed_.table == known.table || known.table->all().empty();
+    }
+    // Returns null unless the group is a declared queue, wherever its home is.
+    [[nodiscard]] const JobSettings* jobs_of(std::string_view group) const {
+        const std::size_t slash = group.find('/');
+        const QueueRecord* const found =
+            followed_.table != nullptr ? followed_.table->find(group.substr(0, slash)) : nullptr;
+        const bool same = found != nullptr && found->filter == group.substr(slash + 1);
+        return same ? &found->settings.jobs : nullptr;
+    }
     [[nodiscard]] bool is_undefined(std::string_view group) const {
         return deleted_.contains(group) || restored_.contains(group);
     }

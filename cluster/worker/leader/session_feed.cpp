@@ -6,6 +6,7 @@
 
 #include "cluster/sessions/queue.h"
 #include "cluster/worker/leader/read_retry.h"
+#include "proto/base/hash.h"
 
 namespace quorate::cluster {
 namespace {
@@ -45,6 +46,7 @@ void SessionFeed::want(const Want& want) {
         feed.credit = under_way ? static_cast<uint32_t>(left) : want.credit;
     }
     feed.window = want.window;
+    feed.load = want.load;
     touch(want.session);
 }
 
@@ -181,6 +183,8 @@ void SessionFeed::deliver(Page& page, const QueueEntryView& entry) {
     delivery.connection = *page.session.connection;
     delivery.session = page.session.session;
     delivery.epoch = feed.epoch;
+    if (!entry.share_filter.empty() && services_.mode().has(Feature::KeptMessages))
+        delivery.group_hash = hash64(*shared_group_of(entry.share_filter));
     delivery.from = std::exchange(feed.told, entry.number.next());
     feed.sent += delivery_bytes(delivery);
     --feed.credit;

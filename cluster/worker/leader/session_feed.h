@@ -76,6 +76,13 @@ class SessionFeed {
         return found == feeds_.end() ? uint16_t{0} : found->second.window;
     }
 
+    // Want::load of the connection with this epoch. One that has not asked yet counts as a worker.
+    [[nodiscard]] std::optional<WorkerLoad> load(SessionId session, Epoch epoch) const {
+        const auto found = feeds_.find(session);
+        if (found == feeds_.end() || found->second.epoch < epoch) return WorkerLoad();
+        return found->second.load;
+    }
+
   private:
     struct Feed {
         Epoch epoch;
@@ -89,6 +96,7 @@ class SessionFeed {
         bool at_gate = false;
         MessageNumber expired_to{};  // up to here expired entries were handed to the caller
         uint16_t window = 0;         // see Want
+        std::optional<WorkerLoad> load{};
     };
     // Entries of one session in one turn: others get their turn before more of it is read.
     static constexpr uint32_t kPageEntries = 256;

@@ -709,8 +709,10 @@ void ShardRunner::follow_queues() {
         definitions != nullptr ? definitions->get() : QueueDefinitions::Known();
     if (known.table == nullptr) return;
     const auto declare = [this](const DeclareQueue& command) { propose_own(command); };
+    const bool other_queues = !queue_reconciler_.follows(known);
     const bool new_rules = queue_reconciler_.follow(known, *state_, declare, limits_.rules);
     if (queue_reconciler_.awaits_an_end()) again_later();
+    presence_dirty_ = presence_dirty_ || other_queues;  // The room of workers depends on them.
     if (!new_rules || known.table->all().empty() || worker_ == nullptr) return;
     const auto retry = [this] {
         shared_.retry_denied();
@@ -810,8 +812,10 @@ void ShardRunner::want(const Want& want) {
     if (!leading()) return;
     if (kept_qos0_.holds(want.session)) send_kept(want);
     const uint16_t window_before = feed_.window(want.session);
+    const std::optional<WorkerLoad> load_before = feed_.load(want.session, want.epoch);
     feed_.want(want);
-    if (want.window != window_before) tell_presence(want.session, false);
+    if (want.window != window_before || (want.load && want.load != load_before))
+        tell_presence(want.session, false);
     const auto queue =
         supervisor_.watches(want.session) ? state_->queue_status(want.session) : std::nullopt;
     if (!queue || worker_ == nullptr) return;
@@ -970,6 +974,18 @@ void ShardRunner::tell_members() {
         tell_presence(session, std::ranges::binary_search(urgent, session));
 }
 
+std::optional<uint32_t> ShardRunner::room_for_jobs(const QueueStatus& queue,
+                                                   std::string_view filter) const {
+    const JobSettings* const settings = queue_reconciler_.jobs_of(*shared_group_of(filter));
+    const auto load = settings != nullptr ? feed_.load(queue.session, queue.epoch) : std::nullopt;
+    if (!load || !queue.connection || !limits_.has(ShardRules::KeptMessages)) return std::nullopt;
+    const uint16_t reduced = feed_.window(queue.session);
+    const uint32_t window = reduced != 0 ? reduced : queue.receive_maximum;
+    const uint32_t prefetch = load->prefetch(settings->prefetch, static_cast<uint16_t>(window));
+    return std::min(prefetch - std::min(prefetch, state_->shared_messages(queue.session, filter)),
+                    window - std::min(window, queue.shared));
+}
+
 void ShardRunner::tell_presence(SessionId id, bool urgent) {
     const auto queue = state_->queue_status(id);
     const std::vector<std::string_view> filters = state_->shared_filters(id);
@@ -991,6 +1007,8 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
                                 connected,
                                 room,
                                 term()};
+        if (const auto jobs = room_for_jobs(*queue, filter)) presence.room = jobs;
+        const uint32_t whole_room = *presence.room;
         if (!connected) presence.stranded = state_->shared_messages(id, filter);
         const ShardState::GroupQueue here = state_->group_queue(group);
         // At once, since its picks have just arrived and count only in the new room.
@@ -1001,7 +1019,8 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
             if (!home_room) home_room = home_reports_.report(id, sample, group_->time().value());
             if (!*home_room) continue;
             if (here.messages > 0) presence.room = **home_room;
-            if (presence.room < room) home_reports_.repeat(id);
+            if (whole_room != room) presence.room = std::min(*presence.room, whole_room);
+            if (presence.room < whole_room) home_reports_.repeat(id);
         }
         services_.outbound()
             .leader(group_of(presence.shard))

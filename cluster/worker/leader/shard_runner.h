@@ -83,6 +83,8 @@ class ShardRunner final : public GroupRunnerBase {
     void publish_live(const mqtt::MessageView& message, const SharedBytes* owner = nullptr);
     void publish_group(const GroupPublish& publish);
     void shared_ack(const SharedAck& ack);
+    // For an administrator's new_job().
+    [[nodiscard]] JobId next_job_id() { return shared_.next_job_id(); }
     // After those two, in place of a turn. False: the shard needs one.
     [[nodiscard]] bool settle_groups();
     void presence(const SharedPresence& presence);
@@ -236,6 +238,9 @@ class ShardRunner final : public GroupRunnerBase {
     // Tells the leaders of a session's shared groups whether it is connected.
     // Unless `urgent`, the homes of spread groups may hear it later.
     void tell_presence(SessionId session, bool urgent = true);
+    // Returns nothing unless the session works for a declared queue through this filter.
+    [[nodiscard]] std::optional<uint32_t> room_for_jobs(const QueueStatus& queue,
+                                                        std::string_view filter) const;
     void tell_members();
     void settle_expired();
     void schedule();

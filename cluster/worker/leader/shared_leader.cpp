@@ -188,6 +188,9 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     group.never_drops = queue.never_drops;
     group.keeps_refused = group.declared && state.limits().has(ShardRules::KeptMessages);
     group.counts_attempts = group.declared && queue.declared->deliveries_max != 0;
+    group.has_jobs = group.keeps_refused && !queue.declared->dead_letters;
+    group.persists_qos0 = group.has_jobs && queue.declared->jobs.persists_qos0;
+    group.deliveries_max = group.declared ? queue.declared->deliveries_max : 0;
     group.grant = state.group_grant(group.name);
     group.grant_not_asked = group.declared && queue.declared->cross_tenant == CrossTenant::NotAsked;
     if (!group.grant_not_asked) group.passed_over = 0;
@@ -266,6 +269,16 @@ void SharedLeader::report_memory() {
         services_.budgets()->change_group_memory(std::exchange(reported_bytes_, now), now);
 }
 
+uint64_t SharedLeader::wall_ms() const {
+    const auto* const clock = services_.clock();
+    if (clock == nullptr) return clock_().value();
+    return static_cast<uint64_t>(clock->wall() / std::chrono::milliseconds(1));
+}
+
+Denials SharedLeader::in_force(const Group& group, Denials denials) {
+    return denials.only_avoids() && group.dispatcher.all_in(denials, true) ? Denials() : denials;
+}
+
 std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::MessageView& message,
                                                      ClusterTime now, bool for_part) {
     const uint64_t topic =
@@ -273,7 +286,7 @@ std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::M
     SharedMessage shared{message.publisher, topic, message.qos, now.value(),
                          message.payload.size()};
     shared.part = group.spread.part_for(shared, for_part);
-    shared.denials = Denials(message);
+    shared.denials = in_force(group, Denials(message));
     shared.tenant = barring_tenant(group, message);
     auto member = group.dispatcher.pick(shared);
     // A member has credit, so only time is missing.
@@ -400,7 +413,12 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     // The memory refuses when it is full, which is too late for a message that is owed.
     const bool overflows =
         is_owed(publish) && message.qos != mqtt::QoS::AtMostOnce && memory_full(to);
-    if (returned || denied || may_come_again || overflows ||
+    const bool promoted = message.qos == mqtt::QoS::AtMostOnce && to.persists_qos0;
+    // Nobody waits for its commit, so only this bounds what is on its way to the log.
+    if (promoted && !services_.lanes().admit_unanswered(group_of(shard_), publish.message.size()) &&
+        publish.ticket == 0 && !publish.source)
+        return;
+    if (returned || denied || may_come_again || overflows || promoted ||
         (message.qos != mqtt::QoS::AtMostOnce && (stores(to) || spills(to, state)))) {
         commit(to, publish, state);
     } else {
@@ -471,22 +489,30 @@ uint16_t SharedLeader::hold_of(const GroupPublish& publish, const ShardState& st
 // A command in the worker's lane, and its answer, each wait for a turn of this worker. The lane is
 // needed only for what nobody else would bring to the next leader.
 void SharedLeader::commit(Group& group, const GroupPublish& publish, const ShardState& state) {
-    const mqtt::MessageView message = view_of(publish.message);
+    mqtt::MessageView message = view_of(publish.message);
+    const bool promoted = message.qos == mqtt::QoS::AtMostOnce && !publish.source;
+    std::string job;
+    if (group.has_jobs) {
+        job = is_returned(publish) ? returned_job(message, next_job_id(), group.deliveries_max)
+                                   : new_job(message, next_job_id());
+        message.qos = mqtt::QoS::AtLeastOnce;
+    }
     EnqueueGroup body;
     body.group = publish.group.group;
-    body.message = publish.message.text();
+    body.message = group.has_jobs ? job : publish.message.text();
     body.source = publish.source;
     body.always = !group.any_durable;
-    body.for_part = publish.for_part.has_value();
+    // QoS 0 pushes no other message out of a full queue, and committed() counts it as a drop.
+    body.for_part = publish.for_part || (promoted && group.has_jobs);
     body.drop_oldest = may_drop_head(group);
-    body.admitted = publish.ticket == 0 && !publish.source && !publish.for_part &&
+    body.admitted = publish.ticket == 0 && !publish.source && !body.for_part &&
                     state.limits().has(ShardRules::KeptMessages);
     const auto ahead = ahead_.find(message.publisher);
     const bool own = (publish.ticket != 0 || publish.to_outbox) &&
                      (ahead == ahead_.end() || ahead->second.in_lane == 0);
     // A returned message can arrive before the news that its member has left, and would go back.
     if (own && ahead == ahead_.end() && !is_returned(publish))
-        body.member = pick_early(group, message, state, body.for_part);
+        body.member = pick_early(group, message, state, publish.for_part.has_value());
     if (!body.member) ++ahead_[message.publisher].messages;
     if (!own) {
         ++ahead_[message.publisher].in_lane;
@@ -840,13 +866,20 @@ void SharedLeader::ack(const SharedAck& ack) {
     const bool again =
         no_room || ack.kind == SharedAck::Kind::Unsent || ack.kind == SharedAck::Kind::UnackedQos1;
     const bool denied = ack.kind == SharedAck::Kind::Denied;
-    if (flight.source) {
+    const bool failed = ack.kind == SharedAck::Kind::Failed;
+    if (flight.source && failed) {
+        propose_(OutboxReturn{flight.source->stream.target,
+                              {flight.source->number},
+                              ReturnCause::Unsent,
+                              ack.failure},
+                 0);
+    } else if (flight.source) {
         done_(flight.source->stream.target, flight.source->number,
               fate_of(ack.kind, *flight.group));
     } else if (denied) {
         const std::string flat = Denials::add(view_of(flight.message), flight.member);
         wait_first(*flight.group, {SharedBytes(as_bytes(flat)), flight.expires_at});
-    } else if (again) {
+    } else if (again || failed) {
         wait_first(*flight.group, {flight.message, flight.expires_at});
     }
     look_at(*flight.group);
@@ -1020,7 +1053,7 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
     if (queue.messages == 0) group.denied.clear();
     uint32_t steps = 0;
     for (auto& [line, numbers] : group.denied) {
-        const Denials denials(line.first);
+        const Denials denials = in_force(group, Denials(line.first));
         const mqtt::TenantKey tenant = line.second;
         const bool nobody =
             !group.declared && (denials.full() || group.dispatcher.all_in(denials, false, tenant));
@@ -1095,7 +1128,8 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
             group.picked = number;
             ++read;
             return true;
-        });
+        },
+        kFirstRetry);
     if (status.ok() && read == kPickPage) look_at(group);
     return status.ok() && any_denied ? pick_denied(group, state, leader_now) : status;
 }

@@ -102,6 +102,9 @@ struct LedSharedGroup {
     bool never_drops = false;    // see ShardState::GroupQueue
     bool keeps_refused = false;  // what a worker refuses or cannot take
     bool counts_attempts = false;
+    bool has_jobs = false;  // Its messages are jobs, which dead letters are no longer.
+    bool persists_qos0 = false;
+    uint32_t deliveries_max = 0;
     // The rules may have changed since a queued message below this was denied, so a declared queue
     // offers it to all members again.
     MessageNumber retry_below;
@@ -176,6 +179,8 @@ class SharedLeader {
 
     void publish(const GroupPublish& publish, const ShardState& state);
     void ack(const SharedAck& ack);
+    [[nodiscard]] JobId next_job_id() { return {wall_ms(), shard_, term_, ++job_serial_}; }
+    [[nodiscard]] uint64_t wall_ms() const;
     void on_command(uint32_t token, const Answer& answer, const ShardState& state);
     // A command that was given to Propose was applied.
     void on_own_answer(const Answer& answer, const ShardState& state);
@@ -260,6 +265,8 @@ class SharedLeader {
     [[nodiscard]] TakenBatch::Taken taken_of(const GroupPublish& publish, uint32_t receivers,
                                              mqtt::ReasonCode code, uint16_t hold_ms) const;
     void commit(Group& group, const GroupPublish& publish, const ShardState& state);
+    // A list that only avoids a member does not count while no other one is connected.
+    [[nodiscard]] static Denials in_force(const Group& group, Denials denials);
     // Nothing while messages of the group's queue wait for a member.
     [[nodiscard]] std::optional<Destination> pick_early(Group& group,
                                                         const mqtt::MessageView& message,
@@ -328,6 +335,7 @@ class SharedLeader {
     std::unordered_map<uint64_t, Asked> proposed_;               // as the leader's own commands
     std::unordered_map<uint64_t, Ahead> ahead_;                  // by publisher
     uint32_t next_asked_ = 0;
+    uint32_t job_serial_ = 0;
     std::unordered_map<uint64_t, Pick> picks_;
     std::optional<GroupPick> run_;  // the newest picks, until they are proposed
     std::unordered_map<uint64_t, Group*> dropping_;
