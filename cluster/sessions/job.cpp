@@ -7,6 +7,7 @@
 
 #include <fmt/chrono.h>
 
+#include "cluster/mutants.h"
 #include "cluster/sessions/denials.h"
 #include "proto/mqtt/properties.h"
 
@@ -115,8 +116,9 @@ std::string failed_job(mqtt::MessageView message, const JobFailure& failure,
     const bool suspect = failure.cause == Crashed || failure.cause == Suspected ||
                          (failure.cause != Refused && Denials::is_suspect(message));
     const bool avoids = failure.cause == TimedOut || failure.cause == Stalled;
+    const bool counted = failure.counts() && !mutated(RuleMutant::AttemptNotCounted);
     const std::string author =
-        Denials::author_of(Denials::attempts_of(message) + (failure.counts() ? 1 : 0), suspect,
+        Denials::author_of(Denials::attempts_of(message) + (counted ? 1 : 0), suspect,
                            avoids ? Denials::avoiding(worker) : std::string());
     message.author = author;
     return flat_job(message, forward);

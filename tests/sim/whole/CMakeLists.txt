@@ -15,7 +15,8 @@ target_sources(whole_simulation_test_1 PRIVATE
     service/copies_test.cpp service/planned_move_test.cpp service/resend_order_test.cpp
     service/history_read_test.cpp service/partitions_test.cpp service/service_test.cpp
     service/sick_disk_test.cpp service/waiting_test.cpp service/wall_clock_test.cpp
-    service/joined_pages_test.cpp whole_simulation_test.cpp ../../unit/auth/signing_key.cpp)
+    service/jobs_test.cpp service/joined_pages_test.cpp
+    whole_simulation_test.cpp ../../unit/auth/signing_key.cpp)
 target_sources(whole_sim_2 PRIVATE
     checkers/access.cpp checkers/legacy.cpp checkers/wrap.cpp node/process_wires.cpp
     node/questions.cpp node/watched_shard.cpp)

@@ -113,11 +113,12 @@ void Guest::retain(const std::string& topic, const std::string& payload) {
     flush();
 }
 
-void Guest::acknowledge(PacketId id) {
+void Guest::acknowledge(PacketId id, mqtt::ReasonCode reason) {
     if (!connected_) return;
     mqtt::Ack ack;
     ack.type = mqtt::PacketType::Puback;
     ack.packet_id = id;
+    ack.reason = reason;
     (void)mqtt::append_ack(output_, version_, ack);
     flush();
 }
@@ -237,6 +238,8 @@ void Guest::on_publish(const mqtt::Frame& frame) {
     for (const mqtt::Property& property : packet.properties) {
         if (property.id == mqtt::PropertyId::SubscriptionIdentifier)
             heard_.back().subscription_ids.push_back(property.number);
+        if (property.id == mqtt::PropertyId::UserProperty)
+            heard_.back().user_properties.emplace(property.text, property.value);
     }
     if (stage_.tracing()) {
         note(fmt::format("<- {} id {}{}", packet.payload, packet.packet_id.value(),

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,6 +30,7 @@ class Guest final : private LineEnd {
         Micros at = 0;
         uint32_t connection = 0;  // see connections()
         std::vector<uint32_t> subscription_ids{};
+        std::map<std::string, std::string, std::less<>> user_properties{};
     };
     struct Will {
         std::string topic;
@@ -69,7 +71,7 @@ class Guest final : private LineEnd {
     void set_retrying(bool retrying) { retrying_ = retrying; }
 
     // Answers one that it has heard on this connection.
-    void acknowledge(PacketId id);
+    void acknowledge(PacketId id, mqtt::ReasonCode reason = mqtt::ReasonCode::Success);
 
     // CONNACKs with success so far, and the sum of the dropped messages that they told of.
     [[nodiscard]] uint32_t connections() const { return connections_; }
