@@ -8,6 +8,7 @@ Exit code: 1 if a run fails, a delivery check does, or a target is missed.
 """
 
 import sys
+from collections.abc import Awaitable, Callable
 
 import cluster_targets
 from batches_loads import Trial
@@ -28,9 +29,10 @@ LOADS = {
     "rule_loop": "one client waits for a rule's output before it publishes again",
     "rule_loop_busy": "the same beside the fleet",
 }
-TRIALS = {"fleet": Trial.fleet, "return": lambda trial: trial.visits(returning=True),
-          "new": lambda trial: trial.visits(returning=False), "rule_loop": Trial.rule_loop,
-          "rule_loop_busy": Trial.rule_loop_busy}
+TRIALS: dict[str, Callable[[Trial], Awaitable[Figures]]] = {
+    "fleet": Trial.fleet, "return": lambda trial: trial.visits(returning=True),
+    "new": lambda trial: trial.visits(returning=False), "rule_loop": Trial.rule_loop,
+    "rule_loop_busy": Trial.rule_loop_busy}
 PAIRS = Load(LOADS["workers"], "pairs --clients {1000} --qos 1 --persistent --rate {1000}")
 TARGETS = [
     Target("fleet", "p50_ms", 0.25, "baseline"),

@@ -70,9 +70,10 @@ def environment(configuration: Configuration) -> dict[str, str]:
 def script(name: str, *arguments: str, configuration: Configuration | None = None,
            targets: tuple[str, ...] = (DIRECTORY,)) -> Job:
     """A Python program that computes, and ends with the closing line. One that has a
-    configuration runs a compiler with its flags."""
+    configuration runs a compiler with its flags, and may take as long as a build."""
     return Job(name, (PYTHON, *arguments), Kind.BATCH, env=COMPILER_ENV if configuration else {},
-               configuration=configuration, targets=targets, seconds_max=BATCH_SECONDS_MAX)
+               configuration=configuration, targets=targets,
+               seconds_max=BUILD_SECONDS_MAX if configuration else BATCH_SECONDS_MAX)
 
 
 def simulations(seed: int) -> Iterator[Job]:

@@ -1,5 +1,6 @@
 """Flipped bits in real files: a cluster mends itself, and a single node is salvaged."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import unittest
 
 from lib.broker import command_line
 from lib.case import quorate_only
+from lib.client import Closed
 from lib.history import history
 from lib.nodes import FORM_DEADLINE
 from lib.recovery import (assert_queued, durable, kill_when_marked, newest_wal, offline_ctl,
@@ -265,9 +267,11 @@ class Alone(DamageCase):
     def test_a_compaction_that_cannot_go_on_ends_the_node_and_names_the_salvage(self):
         node = self.nodes[0]
         path = self.flip(node, FIRST)
-        for number in range(4):
-            queue_messages(self, node, named_for(10, 64, f"more{number}-{{}}"), 1)
-            node.ctl("raft", "snapshot")
+        # The compaction may begin, and end the node, before the last of these flushes.
+        with contextlib.suppress(OSError, Closed):
+            for number in range(4):
+                queue_messages(self, node, named_for(10, 64, f"more{number}-{{}}"), 1)
+                node.ctl("raft", "snapshot")
         wait_until(lambda: not node.is_running(), "it exits", FORM_DEADLINE)
         node.join()
         self.assertEqual(node.process.returncode, 3)
