@@ -5,9 +5,11 @@ import subprocess
 import unittest
 
 from lib import npm
+from lib.connectors import ConnectorCase
 from lib.history import HistoryCase
 from lib.ports import free_port
-from lib.wait import DEADLINE
+from lib.tenants import told
+from lib.wait import DEADLINE, wait_until
 
 FILTERS = {"all": "home/#", "one": "home/remote/action",
            "past": "$history/h/prefixed/earliest/log/+"}
@@ -34,20 +36,63 @@ def flows(port):
                    "topic": f"seen/{broker}/{name}", "wires": [], **common}
 
 
+def worker_flows(port):
+    """Both inputs pass the ID and the order of a job to `done`. A job that is no JSON throws."""
+    common = {"z": "tab", "broker": "v5", "qos": "1", "x": 0, "y": 0}
+    work = """return {topic: "done", payload: {job: msg.userProperties?.["quorate-job-id"],
+                                               order: JSON.parse(msg.payload)}};"""
+    yield {"id": "tab", "type": "tab"}
+    yield {"id": "v5", "type": "mqtt-broker", "broker": "127.0.0.1", "port": port,
+           "protocolVersion": "5", "cleansession": True, "autoConnect": True}
+    for name, topic in ("share", "$share/mailer/orders/#"), ("emqx", "$queue/lost"):
+        yield {"id": name, "type": "mqtt in", "topic": topic, "datatype": "utf8",
+               "wires": [["work"]], **common}
+    yield {"id": "work", "type": "function", "func": work, "wires": [["out"]], **common}
+    yield {"id": "out", "type": "mqtt out", "retain": "false", "wires": [], **common}
+
+
+def start_node_red(case, flows_at):
+    settings = {"uiHost": "127.0.0.1", "uiPort": free_port(), "httpAdminRoot": False,
+                "httpNodeRoot": False, "telemetry": {"enabled": False, "updateNotification": False},
+                "credentialSecret": False, "logging": {"console": {"level": "warn"}}}
+    process = subprocess.Popen(
+        ["node", "node_modules/node-red/red.js", "--userDir", case.folder, "--settings",
+         case.file("settings.js", f"module.exports = {json.dumps(settings)};"),
+         case.file("flows.json", json.dumps(list(flows_at(case.nodes[0].ports["tcp"]))))],
+        cwd=npm.installed("node_red"))
+    case.addCleanup(process.wait)
+    case.addCleanup(process.kill)
+
+
+class Worker(ConnectorCase):
+    def await_empty(self, queue):
+        """The deletion is refused while the queue has a job or a dead letter."""
+        wait_until(lambda: self.nodes[0].ctl("queue", "delete", queue, "--yes")[0] == 0,
+                   f"{queue} is empty")
+
+    def test_it_works_only_through_share_and_acknowledges_on_receipt(self):
+        told(self.nodes[0], "queue", "create", "mailer", "orders/#")
+        told(self.nodes[0], "queue", "create", "lost", "lost/#", "--emqx")
+        client = self.client(keep_alive=0)
+        client.subscribe("done", qos=1)
+        client.publish("orders/new", b"no JSON", qos=1)
+        for order in range(30):
+            client.publish("orders/new", b"%d" % order, qos=1)
+            client.publish("lost/new", b"-1", qos=1)
+        start_node_red(self, worker_flows)
+        done = [json.loads(each.payload) for each in client.messages(30, 4 * DEADLINE)]
+        self.assertCountEqual([each["order"] for each in done], range(30))
+
+        self.await_empty("mailer")
+        self.await_empty("lost")
+        # Whatever the flow had made of the other jobs would arrive before this one.
+        client.publish("orders/new", b"30", qos=1)
+        self.assertEqual(json.loads(client.message().payload)["order"], 30)
+        self.assertEqual(len({each["job"] for each in done}), 30)
+
+
 class NodeRed(HistoryCase):
     options = {"mqtt.copy_per_identifier": True}
-
-    def start_node_red(self):
-        settings = {"uiHost": "127.0.0.1", "uiPort": free_port(), "httpAdminRoot": False,
-                    "httpNodeRoot": False, "telemetry": {"enabled": False},
-                    "credentialSecret": False, "logging": {"console": {"level": "warn"}}}
-        process = subprocess.Popen(
-            ["node", "node_modules/node-red/red.js", "--userDir", self.folder, "--settings",
-             self.file("settings.js", f"module.exports = {json.dumps(settings)};"),
-             self.file("flows.json", json.dumps(list(flows(self.nodes[0].ports["tcp"]))))],
-            cwd=npm.installed("node_red"))
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
 
     def test_overlapping_filters_and_a_history_get_every_message(self):
         self.put_history("h", "log/#")
@@ -57,7 +102,7 @@ class NodeRed(HistoryCase):
         for payload in sent:
             client.publish("log/a", payload, qos=1)
         client.publish(FILTERS["one"], b"subscribed", qos=1, retain=True)
-        self.start_node_red()
+        start_node_red(self, flows)
         seen = {f"seen/{broker}/{name}": [] for broker, (_, clean) in CONNECTIONS.items()
                 for name in inputs_of(clean)}
 
