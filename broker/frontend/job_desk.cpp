@@ -1,13 +1,14 @@
 #include "broker/frontend/job_desk.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "broker/frontend/end_reason.h"
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/mqtt/pending_queue.h"
-#include "cluster/sessions/denials.h"
+#include "broker/mqtt/subscriber_flow.h"
 
 namespace quorate::broker {
 namespace {
@@ -20,6 +21,20 @@ constexpr uint64_t kOverdueNumbersMax = 32'768;
 
 uint64_t held_bytes(const HeldJob& held) {
     return sizeof(HeldJob) + mqtt::encoded_message_size(held.message.view());
+}
+
+OpenJobs::Job job_of(uint64_t name, uint64_t group, const cluster::JobSettings& settings,
+                     const mqtt::MessageView& message) {
+    if (message.author.empty()) return {name, group, settings.ack_timeout_ms};
+    return {name, group, settings.ack_timeout_ms, cluster::is_suspect_job(message),
+            cluster::was_overdue(message)};
+}
+
+// The channel keeps a clean session's jobs while their right is unknown.
+bool awaits_rights(const Channel& channel) {
+    return channel.checks_deliveries() && !channel.durable() &&
+           ((channel.queued_messages() > 0 && channel.credit() > 0) ||
+            (channel.flow() != nullptr && channel.flow()->parked != nullptr));
 }
 
 // A worker that disconnects may be handling an exception, so that counts as well.
@@ -83,19 +98,12 @@ uint16_t JobDesk::window_of(const Client& client, uint64_t group) {
     return std::max<uint16_t>(1, load.prefetch(settings->prefetch, window));
 }
 
-OpenJobs::Job JobDesk::job_of(const Client& client, uint64_t name, uint64_t group,
-                              const mqtt::MessageView& message) {
-    return {name, group, settings_of(client, group)->ack_timeout_ms,
-            cluster::Denials::is_suspect(message)};
-}
-
 JobDesk::Turn JobDesk::begin(Client& client, uint64_t name, uint64_t group,
                              const mqtt::MessageView& message) {
     const cluster::JobSettings& settings = *settings_of(client, group);
     if (client.worker() == nullptr || settings.prefetch != 0) join(client, group);
     WorkerState& worker = *client.worker();
-    const OpenJobs::Job job{name, group, settings.ack_timeout_ms,
-                            cluster::Denials::is_suspect(message)};
+    const OpenJobs::Job job = job_of(name, group, settings, message);
     if (!worker.held.empty() || !worker.open.admits(job, settings.prefetch)) [[unlikely]]
         return client.channel().may_park(message) ? Turn::Later : Turn::NoRoom;
     worker.open.sent(job, loop_.now);
@@ -103,7 +111,7 @@ JobDesk::Turn JobDesk::begin(Client& client, uint64_t name, uint64_t group,
 }
 
 void JobDesk::hold(Client& client, uint64_t name, uint64_t group, const Offer& offer, bool dup) {
-    HeldJob held{job_of(client, name, group, *offer.message),
+    HeldJob held{job_of(name, group, *settings_of(client, group), *offer.message),
                  mqtt::Message(*offer.message),
                  {offer.subscription_ids.begin(), offer.subscription_ids.end()},
                  loop_.now,
@@ -163,12 +171,15 @@ void JobDesk::give_back(Client& client, OpenJobs::Failed job, std::string_view d
     }
 }
 
-void JobDesk::return_held(Client& client, FailureCause cause) {
-    while (!client.worker()->held.empty()) {
-        const uint64_t name = take_held(*client.worker()).job.name;
+void JobDesk::return_held(Client& client, std::size_t kept) {
+    std::deque<HeldJob>& held = client.worker()->held;
+    for (const HeldJob& each : held | std::views::drop(kept)) {
+        const uint64_t name = each.job.name;
+        loop_.channels.counters.parked_bytes -= held_bytes(each);
         if (client.session.durable) client.channel().cancel_reserved(MessageNumber(name));
-        give_back(client, {name, cause});
+        give_back(client, {name, FailureCause::Unsent});
     }
+    held.resize(std::min(kept, held.size()));
 }
 
 void JobDesk::tell_load(Client& client) {
@@ -182,19 +193,24 @@ void JobDesk::end(Client& client) {
     if (worker == nullptr) return;
     for (const OpenJobs::Failed& job : worker->open.take_all(left_by_own_fault(client)))
         give_back(client, job, end_reason_text(client));
-    return_held(client, FailureCause::Unsent);
+    return_held(client, 0);
     workers_.erase(client.key());
     client.extras().worker.reset();
+}
+
+bool JobDesk::is_member(const Client& client, uint64_t group) const {
+    return std::ranges::any_of(front_end_.subscriptions().groups_of(client),
+                               [group](const std::string& filter) {
+                                   return hash64(*cluster::shared_group_of(filter)) == group;
+                               });
 }
 
 void JobDesk::send_held(Client& client, HeldJob held) {
     PendingQueue::Entry entry{
         held.message.view(), 0, held.taken_at, held.message.message_expiry_s, {}};
-    const bool member =
-        client.session.durable || std::ranges::contains(client.memberships(), held.job.queue,
-                                                        &Client::SharedMembership::group_hash);
     // The queue deals with a job that has expired, or that this client may no longer get.
-    if (!member || !entry.age(loop_.now) || !client.may_receive(entry.message)) {
+    if (!is_member(client, held.job.queue) || !entry.age(loop_.now) ||
+        !client.may_receive(entry.message)) {
         if (client.session.durable) client.channel().cancel_reserved(MessageNumber(held.job.name));
         client.window_open();
         return give_back(client, {held.job.name, FailureCause::Unsent});
@@ -237,15 +253,19 @@ void JobDesk::end_turn() {
 
 void JobDesk::watch(Client& client) {
     WorkerState& worker = *client.worker();
+    if (awaits_rights(client.channel())) worker.open.restart_clocks(loop_.now);
     const std::vector<OpenJobs::Failed> overdue = worker.open.take_overdue(loop_.now);
+    // Other workers get the held jobs. The first stays, or a suspect might never find one idle.
+    const bool stalls = worker.held.size() > 1 &&
+                        worker.open.stalls_behind(worker.held.front().taken_at, loop_.now);
     if (worker.open.load() != worker.told) tell_load(client);
     for (const OpenJobs::Failed& job : overdue)
         give_back(client, job);
     if (!overdue.empty()) {
         log_limit_on(loop_, client, {"job_timed_out", "a worker has not answered a job in time"},
                      "the queue's --ack-timeout");
-        if (worker.open.load().stalled) return_held(client, FailureCause::Stalled);
     }
+    if (stalls) return_held(client, 1);
     Channel& channel = client.channel();
     const uint16_t unanswered = worker.open.load().overdue;
     const bool fills_window = unanswered >= channel.window() && !channel.window_reduced() &&

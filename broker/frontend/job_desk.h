@@ -47,12 +47,12 @@ class JobDesk {
 
   private:
     void follow_queues();
-    [[nodiscard]] OpenJobs::Job job_of(const Client& client, uint64_t name, uint64_t group,
-                                       const mqtt::MessageView& message);
+    [[nodiscard]] bool is_member(const Client& client, uint64_t group) const;
     void release(Client& client);
     void send_held(Client& client, HeldJob held);
     [[nodiscard]] HeldJob take_held(WorkerState& worker);
-    void return_held(Client& client, cluster::JobFailure::Cause cause);
+    // Returns all but the first `kept` to their queues.
+    void return_held(Client& client, std::size_t kept);
     void give_back(Client& client, OpenJobs::Failed job, std::string_view detail = {});
     void tell_load(Client& client);
     void watch(Client& client);

@@ -37,7 +37,7 @@ OpenJobs::Found OpenJobs::settle(uint64_t name, bool answered, LoopTime now) {
             earlier->since = std::max(earlier->since, answered_at_);
         }
         answered_at_ = now;
-        load_.stalled = false;
+        load_.stalled = hangs_ = false;
         load_.earned = static_cast<uint16_t>(
             std::min<uint32_t>(pace_.acknowledged(now, 1, load_.earned, false), UINT16_MAX));
     }
@@ -59,21 +59,30 @@ std::vector<OpenJobs::Failed> OpenJobs::take_overdue(LoopTime now) {
             behind_open = true;
             continue;
         }
-        const bool waited =
-            !job.overtaken && job.since < stalled_at_ && answered_at_ <= stalled_at_;
+        const bool behind = job.since < stalled_at_ && answered_at_ <= stalled_at_;
+        // A worker that still hangs has not begun the job. But it may also be one that answers only
+        // the jobs that succeed, so the second time counts.
+        const bool waited = !job.overtaken && (behind || (hangs_ && !job.was_overdue));
         failed.push_back({job.name, waited ? JobCause::Stalled : JobCause::TimedOut});
         job.overdue = true;
         ++load_.overdue;
         if (job.suspect) has_suspect_ = false;
-        if (!waited) stalled_at_ = now;
-        load_.stalled = load_.stalled || !job.overtaken;
+        if (!behind || job.overtaken) stalled_at_ = now;
+        if (!job.overtaken) load_.stalled = hangs_ = true;
         long_overdue_at_ = now + timeout;
     }
     return failed;
 }
 
+bool OpenJobs::stalls_behind(LoopTime since, LoopTime now) {
+    constexpr LoopTime kPatience{2'000};
+    if (now < std::max(since, answered_at_) + kPatience) return false;
+    load_.stalled = true;
+    return true;
+}
+
 std::vector<OpenJobs::Failed> OpenJobs::take_all(bool by_own_fault) {
-    const JobCause blame = size() == 1 ? JobCause::Crashed : JobCause::Suspected;
+    const JobCause blame = jobs_.size() == 1 ? JobCause::Crashed : JobCause::Suspected;
     std::vector<Failed> failed;
     for (const Open& job : std::exchange(*this, {}).jobs_) {
         if (!job.overdue) failed.push_back({job.name, by_own_fault ? blame : JobCause::Unsent});

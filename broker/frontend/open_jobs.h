@@ -25,6 +25,7 @@ class OpenJobs {
         uint64_t queue = 0;  // hash64 of "name/filter"
         uint32_t timeout_ms = 0;
         bool suspect = false;
+        bool was_overdue = false;
     };
     struct Failed {
         uint64_t name = 0;
@@ -40,6 +41,11 @@ class OpenJobs {
     Found settle(uint64_t name, bool answered, LoopTime now);
     // Returns the jobs whose time is over. They stay overdue until the worker answers them.
     [[nodiscard]] std::vector<Failed> take_overdue(LoopTime now);
+    // The broker has kept the worker from getting its jobs until now.
+    void restart_clocks(LoopTime now) { answered_at_ = now; }
+    // Lowers the prefetch until the next answer, and returns true, if a job has waited for its turn
+    // since then without any answer for a while.
+    [[nodiscard]] bool stalls_behind(LoopTime since, LoopTime now);
     // Returns the open jobs of a worker that has left.
     [[nodiscard]] std::vector<Failed> take_all(bool by_own_fault);
 
@@ -68,6 +74,7 @@ class OpenJobs {
     LoopTime stalled_at_{0};
     LoopTime long_overdue_at_{0};
     bool has_suspect_ = false;
+    bool hangs_ = false;  // It has answered nothing since a job timed out.
 };
 
 }  // namespace quorate::broker

@@ -62,6 +62,17 @@ bool keeps_packet_id(const cluster::DeliveryView& view) {
     return view.dup && view.message.qos == mqtt::QoS::ExactlyOnce;
 }
 
+// A job is never parked, since it would then be sent without a deadline.
+JobDesk::Turn turn_of(JobDesk& jobs, Client& client, const cluster::DeliveryView& view,
+                      bool allowed, bool parks) {
+    if (view.group_hash == 0 || view.qos != mqtt::QoS::AtLeastOnce || !(allowed || parks) ||
+        client.channel().state() != Channel::State::Connected ||
+        jobs.settings_of(client, view.group_hash) == nullptr)
+        return JobDesk::Turn::Now;
+    if (parks) return JobDesk::Turn::NoRoom;
+    return jobs.begin(client, view.number.value(), view.group_hash, view.message);
+}
+
 }  // namespace
 
 // Half the room is left at the least when more is asked for, so that deliveries do not pause; with
@@ -212,15 +223,11 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     }
     const Access access = access_to(client, view);
     bool parks = false;
-    const bool prepared = prepare(client, view, access, parks);
-    JobDesk& jobs = front_end_.jobs();
-    JobDesk::Turn turn = JobDesk::Turn::Now;
-    if (view.group_hash != 0 && prepared && !parks && access == Access::Allowed &&
-        view.qos == mqtt::QoS::AtLeastOnce &&
-        client.channel().state() == Channel::State::Connected &&
-        jobs.settings_of(client, view.group_hash) != nullptr)
-        turn = jobs.begin(client, view.number.value(), view.group_hash, view.message);
-    if (!prepared || turn == JobDesk::Turn::NoRoom) [[unlikely]] {
+    const JobDesk::Turn turn =
+        prepare(client, view, access, parks)
+            ? turn_of(front_end_.jobs(), client, view, access == Access::Allowed, parks)
+            : JobDesk::Turn::NoRoom;
+    if (turn == JobDesk::Turn::NoRoom) [[unlikely]] {
         // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;
         client.session.gap_asked = true;
@@ -241,8 +248,9 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     DeliverResult result = DeliverResult::Sent;
     if (turn == JobDesk::Turn::Later) [[unlikely]] {
         client.channel().reserve(delivery);
-        jobs.hold(client, view.number.value(), view.group_hash,
-                  {&view.message, view.qos, view.retain, view.subscription_ids}, view.dup);
+        front_end_.jobs().hold(client, view.number.value(), view.group_hash,
+                               {&view.message, view.qos, view.retain, view.subscription_ids},
+                               view.dup);
     } else {
         result =
             parks ? client.channel().park(loop_.now, delivery) : client.channel().deliver(delivery);

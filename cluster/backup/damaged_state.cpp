@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/history/history_records.h"
+#include "cluster/sessions/job.h"
 #include "cluster/sessions/session.h"
 #include "cluster/topics/state_key.h"
 #include "storage/keys.h"
@@ -24,7 +25,8 @@ uint64_t missing_in(const storage::StateStore& state, const storage::ReadableSta
          at->next()) {
         const auto family = static_cast<Family>(at->key().front());
         if ((family == Family::Entry || family == Family::GroupEntry) &&
-            last.starts_with(at->key().substr(0, kQueuePrefixBytes)) && number_in(last) != 0)
+            last.starts_with(at->key().substr(0, kQueuePrefixBytes)) && number_in(last) != 0 &&
+            number_in(at->key()) < kFirstRetry.value())
             missing += number_in(at->key()) - number_in(last) - 1;
         last = at->key();
     }

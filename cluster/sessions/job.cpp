@@ -124,6 +124,14 @@ std::string failed_job(mqtt::MessageView message, const JobFailure& failure,
     return flat_job(message, forward);
 }
 
+bool is_suspect_job(const mqtt::MessageView& message) {
+    return Denials::is_suspect(message);
+}
+
+bool was_overdue(const mqtt::MessageView& message) {
+    return Denials(message).only_avoids();
+}
+
 std::string_view job_property(const mqtt::MessageView& message, std::string_view name) {
     std::string_view rest = message.forward;
     for (mqtt::Property each; mqtt::next_property(rest, each);) {

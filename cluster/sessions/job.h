@@ -54,7 +54,7 @@ struct WorkerLoad {
 
     uint16_t earned = kPrefetchMin;  // about what it has acknowledged in the last 1.5 s
     uint16_t overdue = 0;            // jobs that were taken back, but still fill its window
-    bool stalled = false;            // It has answered nothing since a job timed out.
+    bool stalled = false;            // A job has timed out, or keeps a suspect waiting.
 
     // Returns how many jobs of one queue it may hold. `fixed` is JobSettings::prefetch.
     [[nodiscard]] uint16_t prefetch(uint16_t fixed, uint16_t window) const {
@@ -84,6 +84,10 @@ struct JobId {
 [[nodiscard]] std::string failed_job(mqtt::MessageView message, const JobFailure& failure,
                                      const Destination& worker, uint64_t wall_ms);
 
+// A worker has left while it had this job and others.
+[[nodiscard]] bool is_suspect_job(const mqtt::MessageView& message);
+// Its last worker had not answered it in time.
+[[nodiscard]] bool was_overdue(const mqtt::MessageView& message);
 // Returns the value of one of the properties above, or an empty one.
 [[nodiscard]] std::string_view job_property(const mqtt::MessageView& message,
                                             std::string_view name);

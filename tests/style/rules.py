@@ -26,6 +26,7 @@ CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/meta/features.h", "cluster/history/history_query.h",
                   "cluster/topics/usage_tracker.h", "cluster/meta/user_table.h",
                   "cluster/meta/queue_table.h", "cluster/meta/tenant_table.h",
+                  "cluster/sessions/job.h",
                   "cluster/sessions/queue_settings.h",
                   "cluster/meta/definition_kinds.h", "cluster/meta/revisions.h",
                   "cluster/sessions/redriven_mark.h", "cluster/meta/line_note.h")

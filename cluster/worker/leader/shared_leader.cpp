@@ -136,6 +136,11 @@ void SharedLeader::presence(const SharedPresence& presence, const ShardState& st
     look_at(*found->second);
 }
 
+uint64_t SharedLeader::connected(std::string_view name) const {
+    const auto found = groups_.find(name);
+    return found == groups_.end() ? 0 : found->second->dispatcher.connected();
+}
+
 uint64_t SharedLeader::stranded(std::string_view name) const {
     const auto found = groups_.find(name);
     return found == groups_.end() ? 0 : found->second->dispatcher.stranded();
@@ -275,8 +280,9 @@ uint64_t SharedLeader::wall_ms() const {
     return static_cast<uint64_t>(clock->wall() / std::chrono::milliseconds(1));
 }
 
-Denials SharedLeader::in_force(const Group& group, Denials denials) {
-    return denials.only_avoids() && group.dispatcher.all_in(denials, true) ? Denials() : denials;
+Denials SharedLeader::in_force(const Group& group, Denials denials, mqtt::TenantKey tenant) {
+    const bool lapses = denials.only_avoids() && group.dispatcher.all_in(denials, true, tenant);
+    return lapses ? Denials() : denials;
 }
 
 std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::MessageView& message,
@@ -286,8 +292,8 @@ std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::M
     SharedMessage shared{message.publisher, topic, message.qos, now.value(),
                          message.payload.size()};
     shared.part = group.spread.part_for(shared, for_part);
-    shared.denials = in_force(group, Denials(message));
     shared.tenant = barring_tenant(group, message);
+    shared.denials = in_force(group, Denials(message), shared.tenant);
     auto member = group.dispatcher.pick(shared);
     // A member has credit, so only time is missing.
     if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
@@ -1053,8 +1059,8 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
     if (queue.messages == 0) group.denied.clear();
     uint32_t steps = 0;
     for (auto& [line, numbers] : group.denied) {
-        const Denials denials = in_force(group, Denials(line.first));
         const mqtt::TenantKey tenant = line.second;
+        const Denials denials = in_force(group, Denials(line.first), tenant);
         const bool nobody =
             !group.declared && (denials.full() || group.dispatcher.all_in(denials, false, tenant));
         // As in the queue of an offline session, and before publishers are paced for it.

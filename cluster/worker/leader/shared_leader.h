@@ -202,6 +202,8 @@ class SharedLeader {
     // Since the start of the process. The shard's other drivers count here too.
     [[nodiscard]] LeaderDrops& drops() { return drops_; }
     [[nodiscard]] const LeaderDrops& drops() const { return drops_; }
+    // The group's members that are connected. Known at its home.
+    [[nodiscard]] uint64_t connected(std::string_view group) const;
     // The group's messages that absent members hold. Known at its home.
     [[nodiscard]] uint64_t stranded(std::string_view group) const;
     // The tenants' messages that a declared queue has not stored under this leader, although a
@@ -266,7 +268,8 @@ class SharedLeader {
                                              mqtt::ReasonCode code, uint16_t hold_ms) const;
     void commit(Group& group, const GroupPublish& publish, const ShardState& state);
     // A list that only avoids a member does not count while no other one is connected.
-    [[nodiscard]] static Denials in_force(const Group& group, Denials denials);
+    [[nodiscard]] static Denials in_force(const Group& group, Denials denials,
+                                          mqtt::TenantKey tenant);
     // Nothing while messages of the group's queue wait for a member.
     [[nodiscard]] std::optional<Destination> pick_early(Group& group,
                                                         const mqtt::MessageView& message,

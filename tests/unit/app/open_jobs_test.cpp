@@ -45,6 +45,20 @@ TEST_CASE("Of a hung worker's jobs only the oldest is charged", "[G18]") {
     CHECK(jobs.take_overdue(kJobsBegin + LoopTime(2'500)) == Blamed{{4, Blame::TimedOut}});
 }
 
+TEST_CASE("A job that a hung worker gets is charged only the second time", "[G18]") {
+    OpenJobs jobs = with_jobs(1);
+    LoopTime now = kJobsBegin + LoopTime(1'000);
+    REQUIRE(jobs.take_overdue(now).size() == 1);
+    jobs.sent(job_named(2), now);
+    now += LoopTime(1'000);
+    CHECK(jobs.take_overdue(now) == Blamed{{2, Blame::Stalled}});
+    jobs.sent({3, 7, 1'000, false, true}, now);
+    now += LoopTime(1'000);
+    CHECK(jobs.take_overdue(now) == Blamed{{3, Blame::TimedOut}});
+    jobs.sent(job_named(4), now);
+    CHECK(jobs.take_all(true) == Blamed{{4, Blame::Suspected}});
+}
+
 TEST_CASE("A parallel worker's other answers do not extend the time of a job that hangs", "[G18]") {
     OpenJobs jobs = with_jobs(5);
     jobs.settle(3, true, kJobsBegin + LoopTime(100));

@@ -112,8 +112,8 @@ TEST_CASE("Failed jobs, retries and their settings keep their bytes", "[formats]
               OutboxReturn{{OutboxTargetKind::Node, {}, {}}, {}, ReturnCause::Unsent, failure});
     shard.add("TakeFromGroup", TakeFromGroup{kWorkQueue, {}, {}, {MessageNumber(9)}});
     WorkerParcel parcel;
-    parcel.wants.push_back({.load = WorkerLoad{40, 2, true}});
-    parcel.shared_acks.push_back({.kind = SharedAck::Kind::Failed, .failure = failure});
+    parcel.wants.emplace_back().load = WorkerLoad{40, 2, true};
+    parcel.shared_acks.push_back({ShardId(1), 2, SharedAck::Kind::Failed, {}, Term(3), failure});
     encode_parcel(shard.lines.emplace_back("parcel").bytes, parcel);
     check_golden("level18/job_commands.txt", shard.lines);
     check_golden("level18/job_records.txt", dump_records(shard.store));
