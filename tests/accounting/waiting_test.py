@@ -5,6 +5,7 @@ import unittest
 
 from lib.workload.checker import forbidden_drops
 from lib.workload.editors import edit_problems
+from lib.workload.hands import job_problems
 from lib.workload.overflow import overflow_problems
 from lib.workload.waiting import Sent, waiting_problems
 
@@ -24,6 +25,20 @@ class Waiting(unittest.TestCase):
                 (DONE, ARRIVED[:3], "5 has 0"), (DONE, ARRIVED[::-1], "2 came after 5"),
                 (DONE, ARRIVED + [(8, 1.9, None)], "8 is early")):
             found, = waiting_problems(SENT, done, arrived)
+            self.assertIn(finding, found)
+
+
+class Jobs(unittest.TestCase):
+    def test_jobs_that_always_fail_may_be_dead_and_a_publish_at_qos_1_may_make_two_jobs(self):
+        self.assertEqual(job_problems({(3, "a"), (6, "b"), (6, "c")}, {45, 135}), [])
+
+    def test_each_fault_is_found(self):
+        for ids, dead, finding in (({(3, "a"), (3, "b")}, set(), "job 3 has the IDs a, b"),
+                                   ({(3, "a"), (6, "a")}, set(), "3 and 6 share"),
+                                   ({(6, "")}, set(), "job 6 has no ID"),
+                                   (set(), {6}, "job 6 is a dead letter"),
+                                   (set(), {15}, "job 15 is a dead letter")):
+            found, = job_problems(ids, dead)
             self.assertIn(finding, found)
 
 

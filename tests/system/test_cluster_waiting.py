@@ -59,7 +59,7 @@ class Failures(WaitingCase):
         return done
 
     def test_no_job_is_lost_with_workers_that_come_and_go_and_a_node_that_dies(self):
-        self.create()
+        self.create("--retry-delay", "50ms")
         done, writer, accepted = self.start_workers(), self.client(None), set()
 
         def feed(count):

@@ -116,16 +116,23 @@ class WaitingChecks:
                              (2, 100, "reject"))
             failing = self.connect(part, "worker", durable=False)
             failing.subscribe(share_filter(part), qos=1)
-            self.assertCountEqual([failing.next_publish().payload for _ in range(1 + len(JOBS))],
-                                  [b"tried", *JOBS])
+            jobs = [failing.next_publish() for _ in range(1 + len(JOBS))]
+            self.assertCountEqual([each.payload for each in jobs], [b"tried", *JOBS])
+            # A crash is charged only to a worker's single open job.
+            for job in jobs:
+                if job.payload != b"tried":
+                    failing.acknowledge(job)
+            failing.ping()
             failing.abort()
-            await_queue(*queue, members=0, queued=len(JOBS), dead_letters=2)
-            worker = self.connect(part, "worker", durable=False)
-            for suffix, expected in (("", JOBS), (":dead", [b"dead", b"tried"])):
-                worker.subscribe(share_filter(part, suffix), qos=1)
-                packets = worker.messages(len(expected))
-                self.assertCountEqual([each.payload for each in packets], expected)
-                self.assert_properties(packets[0])
+            await_queue(*queue, members=0, queued=0, dead_letters=2)
+            reader = self.connect(part, "worker", durable=False)
+            reader.subscribe(share_filter(part, ":dead"), qos=1)
+            letters = reader.messages(2)
+            self.assertCountEqual([each.payload for each in letters], [b"dead", b"tried"])
+            for packet in jobs + letters:
+                packet.props["user_property"] = [each for each in packet.props["user_property"]
+                                                 if not each[0].startswith("quorate-")]
+                self.assert_properties(packet)
             await_queue(*queue, queued=0, dead_letters=0)
 
     def test_an_open_command_reaches_its_device_and_has_one_receipt(self: Any) -> None:

@@ -213,8 +213,8 @@ class RefusedJobCases:
         for _ in range(count):
             worker.acknowledge(worker.next_publish(), 0x80)
 
-    def test_a_job_that_its_worker_refuses_becomes_a_dead_letter(self):
-        self.create()
+    def test_a_job_that_is_refused_at_its_last_attempt_becomes_a_dead_letter(self):
+        self.create("--max-deliveries", "1")
         before = self.losses()
         for at, worker in enumerate((self.client(None), self.durable(None, self.name, node=1))):
             worker.subscribe(self.share, qos=1)
@@ -248,7 +248,7 @@ class RefusedJobCases:
         counted(3)
 
     def test_full_dead_letters_refuse_the_account_that_has_caused_most(self):
-        self.create("--max-messages", "4")
+        self.create("--max-messages", "4", "--max-deliveries", "1")
         worker = self.listener(self.share)
 
         def poison(payload):
@@ -263,7 +263,7 @@ class RefusedJobCases:
         wait_until(lambda: self.feed("again", user="plain") == [0], "the account may publish")
 
     def test_the_backlog_of_the_refused_account_does_not_stop_the_workers(self):
-        self.create("--max-messages", "10")
+        self.create("--max-messages", "10", "--max-deliveries", "1")
         self.until_refused(lambda _: self.feed("poison", user="plain")[0])
         worker = self.listener(self.share, props={"receive_maximum": 1})
         left = 10
@@ -274,7 +274,7 @@ class RefusedJobCases:
         self.assertEqual(worker.message().payload, b"good")
 
     def test_dead_letters_that_many_have_filled_stop_the_workers(self):
-        self.create("--max-messages", "4")
+        self.create("--max-messages", "4", "--max-deliveries", "1")
         worker = self.listener(self.share)
         for payload in numbered(4):
             self.feed(payload)

@@ -217,8 +217,11 @@ class TombstoneCases:
         backend, topics = self.client("backend"), (self.prefix + self.name, f"own/x/{self.name}")
         self.send(backend, *topics, *(f"$delayed/3600/{each}" for each in topics))
         backend.subscribe(f"$share/{self.name}/+/+/{self.name}", qos=1)
-        self.assertEqual({backend.next_publish().topic for _ in topics}, set(topics))
-        backend.abort()
+        jobs = [backend.next_publish() for _ in topics]
+        self.assertEqual({each.topic for each in jobs}, set(topics))
+        for job in jobs:
+            backend.acknowledge(job, 0x80)
+        backend.disconnect()
 
         def letters():
             queue, = self.read("queue", "declared")["queues"]

@@ -228,7 +228,7 @@ class QueueCases:
         return done
 
     def check_dead_letter(self, connect):
-        self.create("--max-deliveries", "3")
+        self.create("--max-deliveries", "3", "--retry-delay", "50ms", "--prefetch", "1")
         counted = self.expect_growth("quorate_declared_queue_dead_letters_total")
         self.feed("poison", "1", "2")
         done = self.die_of_poison(connect, 3)

@@ -72,7 +72,7 @@ class Clerk(MqttActor):
         prefix = f"tenants/{tenant}/" * bool(tenant)
         self.sink.start()
         self.site.ctl(self.node, "queue", "create", "over", "over/jobs/#", "--max-messages",
-                      str(LIMIT), *("--tenant", tenant) * bool(tenant))
+                      str(LIMIT), "--max-deliveries", "1", *("--tenant", tenant) * bool(tenant))
         small = {"bytes": "1MiB", "messages": LIMIT}
         put_connectors(self.site, self.node, {
             "over-rule": {"from": [f"{prefix}over/inputs"], "queue": small,

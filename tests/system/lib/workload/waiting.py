@@ -10,17 +10,19 @@ from lib import mqtt_wire as wire
 from lib.users import ctl
 from lib.wait import NotInTime, wait_until
 from lib.workload.actor import MqttActor, Pace
+from lib.workload.hands import (QUEUE_FLAGS, Hand, LetterReader, Worklog, is_sent_once,
+                                job_problems)
 
 SEND_SECONDS = 0.01
 OPEN_MAX = 20
 DELAY_SECONDS = 2
-SHIFT = 40  # messages after which a worker vanishes
 JOB, COMMAND, DELAYED = range(3)  # the remainder of a message's number
 
 
 def waiting_problems(sent, done, arrived):
-    """`sent`: Sent by number. `done`: the numbers that workers have acknowledged. `arrived`:
-    (number, time, outcome) of each receipt and each delayed message, in order."""
+    """`sent`: Sent by number. `done`: the numbers that workers have acknowledged, and those of
+    dead letters. `arrived`: (number, time, outcome) of each receipt and each delayed message, in
+    order."""
     counts = collections.Counter(number for number, _, _ in arrived)
     found, newest = [], 0
     for number, each in sent.items():
@@ -45,31 +47,6 @@ class Sent:
     accepted: bool = False
 
 
-class Hand(MqttActor):
-    """A worker of the queue and a target of commands, who soon vanishes with jobs in hand."""
-
-    def __init__(self, spec, site, done):
-        super().__init__(spec, site)
-        self.done, self.taken = done, 0
-
-    def turn(self):
-        if not self.client:
-            self.connect(receive_maximum=10)
-            self.taken = 0
-            if self.client.subscribe("$share/waiting/waiting/jobs/#", qos=1).codes != [1]:
-                return self.hang_up()
-            self.send([self.take(each) for each in self.client.inbox])
-        self.serve()
-        return self.hang_up() if self.taken >= SHIFT else None
-
-    def take(self, packet):
-        self.taken += 1
-        if self.taken > SHIFT:
-            return b""
-        self.done.add(int(packet.payload))
-        return wire.acknowledge(wire.PUBACK, packet.packet_id)
-
-
 class Foreman(MqttActor):
     """Sends each message once, and reads receipts and delayed messages at QoS 2."""
 
@@ -77,17 +54,19 @@ class Foreman(MqttActor):
         super().__init__(spec, site)
         self.pace, self.sending, self.subscribed = Pace(SEND_SECONDS), True, False
         self.sent, self.open, self.unreleased = {}, {}, set()
-        self.done, self.arrived = set(), []
+        self.log, self.arrived = Worklog(), []
         self.hands = [Hand(dataclasses.replace(spec, name=f"hand{at}", durable=at == 0,
-                                               node=1 + at % len(site.serving())), site, self.done)
+                                               node=1 + at % len(site.serving())), site, self.log)
                       for at in range(3)]
+        self.reader = LetterReader(dataclasses.replace(spec, name="letters", durable=False), site,
+                                   self.log)
 
     def begin(self, workload):
         code, _, errors = ctl(self.node, "acl", "put", "waiting",
                               given="rules: [{allow: command}, {allow: all}]")
         assert code == 0, errors
-        self.site.ctl(self.node, "queue", "create", "waiting", "waiting/jobs/#")
-        workload.add(self, *self.hands)
+        self.site.ctl(self.node, "queue", "create", "waiting", "waiting/jobs/#", *QUEUE_FLAGS)
+        workload.add(self, self.reader, *self.hands)
 
     def turn(self):
         if not self.client:
@@ -108,8 +87,9 @@ class Foreman(MqttActor):
                       ("quorate-receipt-topic", "waiting/back"),
                       ("quorate-command-id", str(number))] * (number % 3 == COMMAND)
         # A delayed message has QoS 2, so that its last hop cannot repeat it.
-        return wire.publish(topic, str(number), qos=2 if number % 3 == DELAYED else 1,
-                            packet_id=packet_id, props={"user_property": properties})
+        once = number % 3 == DELAYED or is_sent_once(number)
+        return wire.publish(topic, str(number), qos=2 if once else 1, packet_id=packet_id,
+                            props={"user_property": properties})
 
     def take(self, packet):
         if packet.kind == wire.PUBREL:
@@ -132,8 +112,9 @@ class Foreman(MqttActor):
         self.sending = False
 
         def problems():
-            arrived = list(self.arrived)
-            return waiting_problems(dict(self.sent), set(self.done), arrived)
+            arrived, dead = list(self.arrived), set(self.log.dead)
+            return (waiting_problems(dict(self.sent), self.log.done | dead, arrived) +
+                    job_problems(set(self.log.ids), dead))
         with contextlib.suppress(NotInTime):
             wait_until(lambda: not self.open and not problems(), "all has arrived", patience)
         found = problems()

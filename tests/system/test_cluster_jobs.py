@@ -1,0 +1,14 @@
+#!/usr/bin/python3
+"""Failed and overdue jobs of a declared queue are tried again, on three nodes."""
+
+import unittest
+
+from lib import job_cases as cases
+
+
+class Attempts(cases.RetryCases, cases.DeadlineCases, cases.JobCase):
+    count = 3
+
+
+if __name__ == "__main__":
+    unittest.main()
