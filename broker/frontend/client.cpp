@@ -304,16 +304,21 @@ const char* Client::quota_cause() {
 }
 
 void Client::on_envelope(uint32_t /*ticket*/, PacketId packet_id, const EnvelopeResult& result) {
-    if (packet_id == PacketId() || !mqtt::is_failure(result.code())) return;
-    auto& refusals = extras().refusals;
-    if (refusals == nullptr) refusals = std::make_unique<std::map<PacketId, std::string>>();
-    (*refusals)[packet_id] = result.text;
+    if (packet_id == PacketId() || result.text.empty()) return;
+    auto& texts = extras().answer_texts;
+    if (texts == nullptr) texts = std::make_unique<std::map<PacketId, std::string>>();
+    (*texts)[packet_id] = result.text;
 }
 
-std::string Client::take_refusal(PacketId packet_id) {
-    if (extras_ == nullptr || extras_->refusals == nullptr) return {};
-    const auto found = extras_->refusals->extract(packet_id);
+std::string Client::take_answer_text(PacketId packet_id) {
+    if (extras_ == nullptr || extras_->answer_texts == nullptr) return {};
+    const auto found = extras_->answer_texts->extract(packet_id);
     return found ? found.mapped() : std::string();
+}
+
+bool Client::delays_wills() const {
+    const LoopContext& loop = front_end_.context();
+    return loop.channels.limits.delayed_publish && loop.port->has(cluster::Feature::KeptMessages);
 }
 
 QueueMatch Client::quota() {

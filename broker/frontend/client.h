@@ -63,7 +63,7 @@ struct EnvelopeResult {
         NotYet,
     };
     Kind kind = Kind::Accepted;
-    std::string text{};
+    std::string text{};  // why it has failed, or the ID of an accepted delayed message
 
     [[nodiscard]] mqtt::ReasonCode code() const;
 };
@@ -176,7 +176,7 @@ class Client : public ChannelHost {
         std::unique_ptr<PaceAccount> pace;
         std::unique_ptr<Quota> quota;
         std::unique_ptr<WorkerState> worker;
-        std::unique_ptr<std::map<PacketId, std::string>> refusals;  // until they are sent
+        std::unique_ptr<std::map<PacketId, std::string>> answer_texts;  // until they are sent
         std::shared_ptr<const mqtt::Mount> mount;  // of its tenant or listener; by Authenticator
         std::shared_ptr<TenantUsage> tenant_usage;
         uint64_t acks_sent = 0;              // to its shard, on this connection
@@ -318,7 +318,8 @@ class Client : public ChannelHost {
                             const char* why) override;
     void on_connect_unfit(const AuthenticateRequest& request) override;
     const char* quota_cause() override;
-    std::string take_refusal(PacketId packet_id) override;
+    std::string take_answer_text(PacketId packet_id) override;
+    bool delays_wills() const override;
 
     SessionState session;
     ConnectionOrder order;

@@ -1,5 +1,6 @@
 #include "broker/frontend/envelope_sender.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -159,6 +160,7 @@ PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publis
     open_[token] = {client.key(),    publish.ticket, publish.packet_id,        message.qos,
                     command,         false,          publish.envelope->wait_s, since,
                     since + patience};
+    if (!command) open_[token].shard = delaying_shard(client, message.topic);
     last_token_ = token;
     loop_.note_passed_on(message.qos);
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
@@ -167,11 +169,14 @@ PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publis
 
 // All delayed messages of one publisher and topic wait in one shard, which keeps their order. A
 // caller of the publish API may change its client ID with each request, so the topic decides.
+ShardId EnvelopeSender::delaying_shard(const Client& client, std::string_view topic) const {
+    return client.policy().has_session ? client.session.shard
+                                       : cluster::shard_of_topic(topic, loop_.port->layout());
+}
+
 bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish, uint64_t token) {
     mqtt::MessageView message = publish.message;
-    const ShardId shard = client.policy().has_session
-                              ? client.session.shard
-                              : cluster::shard_of_topic(message.topic, loop_.port->layout());
+    const ShardId shard = delaying_shard(client, message.topic);
     const std::string author = front_end_.sessions().author_of_delayed(client, message);
     message.author = author;
     message.stamp = 0;  // The delay must not count as latency of the broker.
@@ -201,15 +206,29 @@ bool EnvelopeSender::send_device_command(Client& client, const InboundPublish& p
         tenant != nullptr ? tenant->client_id(envelope.target) : std::string(envelope.target);
     mqtt::MessageView message = publish.message;
     message.stamp = 0;
+    const bool fits_qos = loop_.port->has(cluster::Feature::KeptMessages);
+    if (fits_qos && envelope.receipt_topic.empty() && envelope.wait_s == 0)
+        mqtt::mark_unreported(message);
     std::string flat;
     mqtt::encode_message(flat, message);
     const cluster::SendToDevice body{
         target,
         tenant != nullptr,
         flat,
-        {receipt_of(client, publish), envelope.wait_s != 0 ? token : 0, client.ref()}};
+        {receipt_of(client, publish), envelope.wait_s != 0 ? token : 0, client.ref()},
+        fits_qos};
     const ShardId shard = shard_of(target, loop_.port->layout().shards);
     return front_end_.sessions().send_unhurried_command(shard, token, body);
+}
+
+mqtt::QoS EnvelopeSender::delivery_qos(const Client& device, const mqtt::MessageView& command) {
+    std::optional<mqtt::QoS> best;
+    for (const std::string& filter : device.subscriptions.filters) {
+        if (!mqtt::filter_matches(filter, command.topic)) continue;
+        if (const LocalSubscriber* const own = front_end_.local().find(filter, device.slot()))
+            best = std::max(best.value_or(own->qos), own->qos);
+    }
+    return mqtt::command_qos(command.qos, best, mqtt::is_reported(command));
 }
 
 PublishVerdict EnvelopeSender::refuse(Client& client, const InboundPublish& publish,
@@ -240,7 +259,9 @@ bool EnvelopeSender::take_answer(uint64_t token, const cluster::Answer& answer) 
     const auto found = open_.find(token);
     if (found == open_.end()) return false;
     Open& open = found->second;
-    const EnvelopeResult result = result_of(answer.code, open.command);
+    EnvelopeResult result = result_of(answer.code, open.command);
+    if (const auto* delayed = std::get_if<cluster::DelayResult>(&answer.result))
+        result.text = delayed->key.id_in(open.shard);
     Client* const client = loop_.find(open.client);
     if (result.kind != Fate::Accepted || open.wait_s == 0 || client == nullptr) {
         if (client != nullptr && result.kind == Fate::Full)

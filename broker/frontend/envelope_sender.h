@@ -39,6 +39,8 @@ class EnvelopeSender {
         return !open_.empty() && take_answer(token, answer);
     }
     void on_device_command_end(const mqtt::DeviceCommandEnd& end);
+    // Returns the QoS at which a clean session gets the command; see mqtt::command_qos().
+    [[nodiscard]] mqtt::QoS delivery_qos(const Client& device, const mqtt::MessageView& command);
     // Ends the waits that have timed out. Runs ten times a second.
     void tick();
 
@@ -53,9 +55,11 @@ class EnvelopeSender {
         uint32_t wait_s = 0;
         LoopTime since{0};
         LoopTime deadline{0};
+        ShardId shard{};  // of a delayed message
     };
 
     [[nodiscard]] bool take_answer(uint64_t token, const cluster::Answer& answer);
+    [[nodiscard]] ShardId delaying_shard(const Client& client, std::string_view topic) const;
     [[nodiscard]] bool send_delayed(Client& client, const InboundPublish& publish, uint64_t token);
     [[nodiscard]] bool send_device_command(Client& client, const InboundPublish& publish,
                                            uint64_t token);

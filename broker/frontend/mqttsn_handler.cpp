@@ -7,6 +7,7 @@
 
 #include "broker/access/will_author.h"
 #include "broker/frontend/front_end.h"
+#include "proto/mqtt/envelope.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
 
@@ -81,10 +82,11 @@ bool MqttSnHandler::update_will(Client& client, uint64_t token,
         request.message.payload = will->payload;
         request.message.qos = will->qos;
         request.message.retain = will->retain;
-        const bool supported = valid_topic(will->topic) && stored.size() <= mqtt::kTopicBytesMax &&
-                               will->qos <= limits.max_qos &&
-                               (!will->retain || limits.retain_available) &&
-                               will->topic.size() + will->payload.size() <= limits.max_packet_size;
+        const bool delayed = will->topic.starts_with(mqtt::kDelayedPrefix) && client.delays_wills();
+        const bool supported =
+            !delayed && valid_topic(will->topic) && stored.size() <= mqtt::kTopicBytesMax &&
+            will->qos <= limits.max_qos && (!will->retain || limits.retain_available) &&
+            will->topic.size() + will->payload.size() <= limits.max_packet_size;
         // The auth hook has yet to decide on this will, so the caller has to try again.
         if (supported && client.awaits_will(request.message)) return false;
         const std::string earlier_topic(client.will_topic());

@@ -45,7 +45,8 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
         case mqtt::ReasonCode::QuotaExceeded:
             return "there are too many sessions (limits.max_sessions, "
                    "limits.max_sessions_per_user) "
-                   "or pending wills (mqtt.max_outbox_messages), or the disk is full";
+                   "or pending wills (mqtt.max_outbox_messages), a delayed will has no room "
+                   "(mqtt.max_delayed_messages), or the disk is full";
         case mqtt::ReasonCode::ServerBusy:
             return "another connection with this client ID took the session first";
         case cluster::kNotSleeping:
@@ -169,6 +170,9 @@ uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
 
 SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequest& will,
                                                   std::string& flat) {
+    if (will.later_seconds != 0 && client.transport()->gateway() != nullptr)
+        return {mqtt::ReasonCode::TopicNameInvalid,
+                "the will of an MQTT-SN client cannot be delayed"};
     if (!may_leave_will(front_end_.access(), client, will.message)) {
         if (loop_.tracing()) front_end_.outcomes().will_denied(client, will.message);
         if (!client.policy().may_sleep &&
@@ -194,10 +198,13 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
         message.forward = unforged;
     }
     message.publisher = client.publisher();
+    // Like any delayed message, it goes into quarantine without its delay.
+    const uint32_t later_s = place.empty() ? will.later_seconds : 0;
     WillOrigin origin;
     origin.proof = client.auth.proof.get();
+    origin.of_message = later_s != 0;
     // No connection watches over the will of a sleeper, or over one that is held.
-    origin.delayed = will.delay_seconds > 0 || client.policy().may_sleep ||
+    origin.delayed = will.delay_seconds > 0 || later_s != 0 || client.policy().may_sleep ||
                      loop_.status.planned_will_delay_s.load(std::memory_order_relaxed) != 0;
     origin.tenant_of_user = has_tenant_of_user(loop_, client);
     origin.tls = client.transport()->tls();
@@ -209,7 +216,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     front_end_.stamp_origin(client, message);
     front_end_.admission().limit_expiry(message);
     mqtt::encode_message(flat, message);
-    return {};
+    return {.later_s = later_s};
 }
 
 std::string SessionDesk::author_of_delayed(const Client& client, const mqtt::MessageView& message) {
@@ -229,6 +236,11 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     WillVerdict verdict = request.will ? encode_will(client, *request.will, will) : WillVerdict();
     if (!mqtt::is_failure(verdict.reason) && !front_end_.admission().enter_tenant(client))
         verdict = {mqtt::ReasonCode::QuotaExceeded, "the client's tenant has too many connections"};
+    if (const TenantUsage* const tenant = client.tenant_usage();
+        verdict.later_s != 0 && tenant != nullptr && !tenant->takes_delayed()) {
+        verdict = {mqtt::ReasonCode::QuotaExceeded,
+                   "the will is delayed, and the tenant is at its quota of queued bytes"};
+    }
     if (mqtt::is_failure(verdict.reason)) {
         refused_.push_back({client.key(), verdict.reason, verdict.text});
         return;
@@ -251,7 +263,8 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.connection = client.ref();
     body.queue_limits = internal != nullptr ? internal->queue_limits()
                                             : front_end_.memory_queues().apply_rules(client);
-    if (!will.empty()) body.will = cluster::WillRequest{will, request.will->delay_seconds};
+    if (!will.empty())
+        body.will = cluster::WillRequest{will, request.will->delay_seconds, verdict.later_s};
     if (client.session.woken) {
         body.gateway = cluster::GatewayRequest{.wake = true};
     } else if (gateway != nullptr) {

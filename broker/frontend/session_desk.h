@@ -52,6 +52,7 @@ class SessionDesk {
     struct WillVerdict {
         mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
         const char* text = "";  // of a failure
+        uint32_t later_s = 0;   // see cluster::WillRequest
     };
     [[nodiscard]] WillVerdict encode_will(Client& client, const WillRequest& will,
                                           std::string& flat);

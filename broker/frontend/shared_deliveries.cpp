@@ -103,14 +103,16 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
             {delivery.shard, delivery.ticket, end ? Kind::Settled : Kind::Unsent, {}});
     Offer offer;
     offer.message = &*message;
-    offer.qos = delivery.qos;
+    offer.qos = std::min(delivery.qos, envelopes_.delivery_qos(*client, *message));
     offer.shared = &delivery.message;
-    offer.shared_ticket = shared_ticket(delivery);
+    const uint64_t ticket = shared_ticket(delivery);
+    const bool answered = offer.qos != mqtt::QoS::AtMostOnce;
+    offer.shared_ticket = answered ? ticket : 0;
     // No subscription stands behind a command, so the right to read it is checked here.
-    if (!access_.may_receive(*client, *message))
-        return shared_settled(offer.shared_ticket, AckKind::Denied);
+    if (!access_.may_receive(*client, *message)) return shared_settled(ticket, AckKind::Denied);
     const OfferResult result = client->channel().offer(loop_.now, offer);
-    if (result == OfferResult::Dropped) shared_settled(offer.shared_ticket, AckKind::Dropped);
+    if (result == OfferResult::Dropped) return shared_settled(ticket, AckKind::Dropped);
+    if (!answered) shared_settled(ticket, AckKind::Puback);
 }
 
 // The member's window may be full because its other subscriptions share it. While the member makes

@@ -494,6 +494,7 @@ class Channel {
     bool awaits_will_ : 1 = false;  // Authenticating: accepted, see ChannelHost::awaits_will()
     bool adapts_ : 1 = false;       // the window
     bool window_watched_ : 1 = false;
+    bool has_delayed_ : 1 = false;     // a message, so its host may have an ID for an answer
     bool unread_counted_ : 1 = false;  // in ChannelCounters::paced_input_bytes
 };
 

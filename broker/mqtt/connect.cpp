@@ -5,6 +5,7 @@
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/operations.h"
 #include "proto/mqtt/encoder.h"
+#include "proto/mqtt/envelope.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/publisher.h"
 #include "proto/mqtt/topic.h"
@@ -30,6 +31,19 @@ AuthenticateRequest first_step(const mqtt::Connect& connect) {
     request.method = connect.authentication_method.value_or(std::string_view{});
     request.data = connect.authentication_data;
     return request;
+}
+
+// Takes `$delayed/SECONDS/` off the will's topic. Returns why that is invalid, or null.
+const char* open_delayed_will(WillRequest& will) {
+    const mqtt::Envelope envelope =
+        *mqtt::open_envelope(will.message.topic, will.message.forward, true);
+    if (envelope.fault != nullptr) return envelope.fault;
+    // Nobody knows when the will is due, so a Unix time makes no sense here.
+    if (envelope.seconds > mqtt::kDelaySecondsMax)
+        return "expected a delay of at most 42949669 seconds in the will topic";
+    will.message.topic = envelope.topic;
+    will.later_seconds = static_cast<uint32_t>(envelope.seconds);
+    return nullptr;
 }
 
 // What Clean Session and Session Expiry Interval mean together, before our own maximum.
@@ -198,9 +212,13 @@ void Channel::start_attach(const mqtt::Connect& connect, std::string_view identi
     std::string will_topic;
     if (connect.will) {
         request.will = will_of(*connect.will, publisher_);
-        if (mounted_) request.will->message.topic = will_topic = mount->topic(connect.will->topic);
-        if (will_topic.size() > mqtt::kTopicBytesMax) {
-            const char* const why = "the will topic is too long for the client's topic prefix";
+        std::string_view& topic = request.will->message.topic;
+        const bool delayed = topic.starts_with(mqtt::kDelayedPrefix) && host_.delays_wills();
+        const char* why = delayed ? open_delayed_will(*request.will) : nullptr;
+        if (mounted_) topic = will_topic = mount->topic(topic);
+        if (will_topic.size() > mqtt::kTopicBytesMax)
+            why = "the will topic is too long for the client's topic prefix";
+        if (why != nullptr) {
             return refuse_connect({CloseKind::ConnectRefused, ReasonCode::TopicNameInvalid, why},
                                   why, {});
         }

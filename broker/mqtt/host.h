@@ -106,6 +106,7 @@ struct AuthOutcome {
 struct WillRequest {
     mqtt::MessageView message;
     uint32_t delay_seconds = 0;
+    uint32_t later_seconds = 0;  // of `$delayed/`; `message` has the topic behind that prefix
 };
 
 // The client passed every check of CONNECT and is authenticated: find or make its session.
@@ -325,8 +326,11 @@ class ChannelHost {
     // while ChannelContext::traced.
     virtual void on_publish_skipped(const mqtt::MessageView& /*message*/,
                                     mqtt::ReasonCode /*reason*/, const char* /*why*/) {}
-    // The Reason String for the refusal of this PUBLISH, once; empty: there is none.
-    [[nodiscard]] virtual std::string take_refusal(PacketId /*packet_id*/) { return {}; }
+    // Returns, once, the Reason String for the refusal of this PUBLISH, or the ID that it has got
+    // as a delayed message. Empty: there is none.
+    [[nodiscard]] virtual std::string take_answer_text(PacketId /*packet_id*/) { return {}; }
+    // Whether `$delayed/` has its meaning in this client's will.
+    [[nodiscard]] virtual bool delays_wills() const { return false; }
     // A well-formed CONNECT is about to be refused without authenticate().
     virtual void on_connect_unfit(const AuthenticateRequest& /*request*/) {}
 };

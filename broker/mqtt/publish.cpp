@@ -89,6 +89,7 @@ Channel::Step Channel::on_dollar_publish(mqtt::PublishView& publish, std::string
                                               context_.limits.delayed_publish);
     if (!envelope) return take_publish(publish, topic, nullptr);
     if (envelope->kind == mqtt::Envelope::Kind::Command) publish.forward = envelope->forward;
+    if (envelope->kind == mqtt::Envelope::Kind::Delayed) has_delayed_ = true;
     return take_publish(publish, envelope->topic, &*envelope);
 }
 
@@ -303,14 +304,19 @@ void Channel::answer_publish(QoS qos, PacketId id, ReasonCode reason) {
         return;
     }
     const PacketType type = qos == QoS::AtLeastOnce ? PacketType::Puback : PacketType::Pubrec;
-    if (failure) [[unlikely]] {
-        std::string text = host_.take_refusal(id);
+    if (failure || has_delayed_) [[unlikely]] {
+        std::string text = host_.take_answer_text(id);
         if (cause != nullptr) text = cause;
         std::string properties;
-        mqtt::PropertyWriter(properties).text(mqtt::PropertyId::ReasonString, text);
+        if (failure) {
+            mqtt::PropertyWriter(properties).text(mqtt::PropertyId::ReasonString, text);
+        } else if (!text.empty()) {
+            mqtt::PropertyWriter(properties).user(mqtt::kDelayedIdProperty, text);
+        }
         std::string packet;
         const mqtt::Ack ack{type, id, reason, mqtt::PropertyView(properties)};
-        if (!text.empty() && want_problem_information_ &&  // [MQTT-3.1.2-29]
+        if (!text.empty() && version_ == ProtocolVersion::V5 &&
+            want_problem_information_ &&  // [MQTT-3.1.2-29]
             mqtt::append_ack(packet, version_, ack, client_packet_max_))
             return send(type, packet);
     }

@@ -1,5 +1,7 @@
 #include "cluster/sessions/delayed_messages.h"
 
+#include <fmt/format.h>
+
 #include "cluster/topics/state_key.h"
 #include "proto/base/hash.h"
 #include "storage/keys.h"
@@ -16,6 +18,10 @@ StateKey delayed_key(const DelayedKey& key) {
 
 }  // namespace
 
+std::string DelayedKey::id_in(ShardId shard) const {
+    return fmt::format("{}-{}-{}", shard.value(), due.value(), body.value());
+}
+
 void DelayedMessages::insert(Entry entry, const DelayedHolder& holder) {
     entry.holder = holders_.try_emplace(holder).first;
     ++entry.holder->second.messages;
@@ -26,14 +32,27 @@ void DelayedMessages::insert(Entry entry, const DelayedHolder& holder) {
     entries_.insert(entry);
 }
 
-void DelayedMessages::add(ClusterTime due, std::string_view flat, ShardId target,
-                          const DelayedHolder& holder, storage::StateBatch& batch) {
+DelayedKey DelayedMessages::add(ClusterTime due, std::string_view flat, ShardId target,
+                                const DelayedHolder& holder, storage::StateBatch& batch) {
     const DelayedKey key{due, bodies_.add_parked(flat, batch)};
     const auto shard = static_cast<uint16_t>(target.value());
-    insert({key, {}, static_cast<uint32_t>(flat.size()), shard, prefix_hash(flat)}, holder);
-    batch.put_new_with(delayed_key(key).view(), [&](RecordWriter& out) {
+    keep({key, {}, static_cast<uint32_t>(flat.size()), shard, prefix_hash(flat)}, holder, batch);
+    return key;
+}
+
+void DelayedMessages::adopt(ClusterTime due, BodyId body, ShardId target,
+                            const DelayedHolder& holder, storage::StateBatch& batch) {
+    const PrefixHash prefix = bodies_.prefix(body);
+    const uint32_t bytes = bodies_.park_held(body);
+    keep({{due, body}, {}, bytes, static_cast<uint16_t>(target.value()), prefix}, holder, batch);
+}
+
+void DelayedMessages::keep(const Entry& entry, const DelayedHolder& holder,
+                           storage::StateBatch& batch) {
+    insert(entry, holder);
+    batch.put_new_with(delayed_key(entry.key).view(), [&](RecordWriter& out) {
         out.u8(kDelayedRecordVersion);
-        out.id(target);
+        out.id(ShardId(entry.target));
         out.text(holder.tenant);
         out.u64(holder.user);
     });

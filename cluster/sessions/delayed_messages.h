@@ -22,6 +22,9 @@ struct DelayedKey {
     ClusterTime due;  // Includes the shard's downtime, like the expiry of a message.
     BodyId body;
     auto operator<=>(const DelayedKey&) const = default;
+
+    // Returns the ID by which publishers and administrators know the message.
+    [[nodiscard]] std::string id_in(ShardId shard) const;
 };
 
 // Names the budget account of a delayed message: its tenant, or else its user.
@@ -52,8 +55,11 @@ class DelayedMessages {
 
     DelayedMessages(MessageStore& bodies, ShardUsage& usage) : bodies_(bodies), usage_(usage) {}
 
-    void add(ClusterTime due, std::string_view flat, ShardId target, const DelayedHolder& holder,
-             storage::StateBatch& batch);
+    DelayedKey add(ClusterTime due, std::string_view flat, ShardId target,
+                   const DelayedHolder& holder, storage::StateBatch& batch);
+    // The same for a body that is stored already. It takes over the only reference to that.
+    void adopt(ClusterTime due, BodyId body, ShardId target, const DelayedHolder& holder,
+               storage::StateBatch& batch);
     // The caller gets the only reference to the body. Requires: the entry is one of all().
     void take(Entry entry, storage::StateBatch& batch);
 
@@ -67,6 +73,7 @@ class DelayedMessages {
 
   private:
     void insert(Entry entry, const DelayedHolder& holder);
+    void keep(const Entry& entry, const DelayedHolder& holder, storage::StateBatch& batch);
 
     MessageStore& bodies_;
     ShardUsage& usage_;

@@ -25,6 +25,8 @@ struct ReceiptAudience {
     uint64_t ticket = 0;  // the waiting caller's correlation ID; 0 if nobody waits
     ConnectionRef waiter{};
 
+    [[nodiscard]] bool empty() const { return receipt.empty() && ticket == 0; }
+
     void write(RecordWriter& out) const;
     [[nodiscard]] static ReceiptAudience read(RecordReader& in);
 };

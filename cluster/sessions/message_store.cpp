@@ -39,6 +39,12 @@ BodyId MessageStore::add(std::string_view message, storage::StateBatch& batch) {
     return id;
 }
 
+uint32_t MessageStore::park_held(BodyId id) {
+    ASSERT(references(id) == 1, "parking a body that is shared or dead");
+    bodies_.at(id.value()).references = 0;
+    return *park(id);
+}
+
 void MessageStore::unpark(BodyId id, uint32_t bytes, PrefixHash prefix) {
     insert(id, bytes, prefix).references = 1;
 }

@@ -39,6 +39,8 @@ class MessageStore {
     // A parked body is stored and can be read, but takes no memory here and is not in bytes().
     // Whoever has parked it remembers its size, and gets its one reference from unpark().
     [[nodiscard]] BodyId add_parked(std::string_view message, storage::StateBatch& batch);
+    // Parks a body in place of its reference, and returns its size. Requires: it has no other.
+    [[nodiscard]] uint32_t park_held(BodyId id);
     void unpark(BodyId id, uint32_t bytes, PrefixHash prefix);
     // Requires of both: the body has a reference.
     void hold(BodyId id);

@@ -31,8 +31,10 @@ void write_will(RecordWriter& out, const Will& will) {
     out.u32(will.bytes);
     out.u32(will.delay_s);
     out.id(will.target);
-    out.u8(static_cast<uint8_t>(will.qos | (will.expiry_s ? 0x80U : 0U)));
+    out.u8(static_cast<uint8_t>(will.qos | (will.expiry_s ? 0x80U : 0U) |
+                                (will.later_s != 0 ? 0x40U : 0U)));
     out.u32(will.expiry_s.value_or(0));
+    if (will.later_s != 0) out.u32(will.later_s);
 }
 
 Will read_will(RecordReader& in) {
@@ -44,8 +46,10 @@ Will read_will(RecordReader& in) {
     const uint8_t flags = in.u8();
     const uint32_t expiry = in.u32();
     if ((flags & 0x80U) != 0) will.expiry_s = expiry;
-    will.qos = flags & 0x7FU;
-    if (will.qos > 2) in.fail();
+    const bool later = (flags & 0x40U) != 0;
+    if (later) will.later_s = in.u32();
+    will.qos = flags & 0x3FU;
+    if (will.qos > 2 || (later && will.later_s == 0)) in.fail();
     return will;
 }
 

@@ -55,6 +55,7 @@ struct Will {
     ShardId target;                    // shard of its topic
     std::optional<uint32_t> expiry_s;  // of the message, from the moment it is published
     uint8_t qos = 0;
+    uint32_t later_s = 0;  // see WillRequest
 };
 
 // An Attach that waits for the holder to let go. The lane and number are where its answer goes.

@@ -197,10 +197,15 @@ struct GroupPickResult {
     uint64_t outbox_full = 0;  // It stays, because the outbox has no room.
 };
 
+// From level 18. The answer to a resent Delay may lack it.
+struct DelayResult {
+    DelayedKey key;
+};
+
 using CommandResult =
     std::variant<std::monostate, AttachResult, SubscribeResult, UnsubscribeResult, EnqueueResult,
                  EnqueueGroupResult, AckResult, OutboxPutResult, ReleaseResult, RetainResult,
-                 RouteResult, DetachedResult, ReplayResult, GroupPickResult>;
+                 RouteResult, DetachedResult, ReplayResult, GroupPickResult, DelayResult>;
 
 struct Answer {
     Lane lane;

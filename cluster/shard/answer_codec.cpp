@@ -114,6 +114,9 @@ constexpr auto kFields<GroupPickResult> =
     [](auto& io, auto& c) { io(c.moved, c.delivered, c.outbox_full); };
 
 template <>
+constexpr auto kFields<DelayResult> = [](auto& io, auto& c) { io(c.key); };
+
+template <>
 constexpr auto kFields<Answer> = [](auto& io, auto& c) {
     uint8_t version = kVersion;
     auto index = static_cast<uint8_t>(c.result.index());

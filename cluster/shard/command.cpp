@@ -80,6 +80,7 @@ constexpr auto kFields<Attach> = shard_command(1, "attach", [](auto& io, auto& c
     if (c.queue_limits) io(*c.queue_limits);
     if (c.gateway) io(*c.gateway);
     if (c.facts) io(*c.facts);
+    if (c.will && !c.gateway) io.tail(c.will->later_s);
 });
 
 template <>
@@ -319,8 +320,11 @@ constexpr auto kFields<AnnounceClients> =
     });
 
 template <>
-constexpr auto kFields<Forward> = shard_command(
-    35, "forward", [](auto& io, auto& c) { io(c.session, c.epoch, c.inputs, c.outputs); });
+constexpr auto kFields<Forward> = shard_command(35, "forward", [](auto& io, auto& c) {
+    io(c.session, c.epoch, c.inputs, c.outputs);
+    io.tail(c.delays_s);
+    io.require(c.delays_s.empty() || c.delays_s.size() == c.outputs.size());
+});
 
 template <>
 constexpr auto kFields<TrimHistory> =
@@ -373,6 +377,7 @@ constexpr auto kFields<TakeFromGroup> = shard_command(44, "take-from-group", [](
 template <>
 constexpr auto kFields<SendToDevice> = shard_command(45, "send-command", [](auto& io, auto& c) {
     io(c.client_id, c.of_tenant, c.message, c.audience);
+    io.tail(c.fits_qos);
 });
 
 template <>
@@ -380,9 +385,6 @@ constexpr auto kFields<Delay> = shard_command(46, "delay", [](auto& io, auto& c)
     io(c.message, c.delay_s, c.holder.tenant, c.holder.user, c.bytes_max, c.packet_id, c.session,
        c.epoch);
 });
-
-template <>
-constexpr auto kFields<DelayedKey> = [](auto& io, auto& c) { io(c.due, c.body); };
 
 template <>
 constexpr auto kFields<ReleaseDelayed> =
@@ -404,6 +406,10 @@ constexpr auto kFields<SetAside> = shard_command(50, "set-aside", [](auto& io, a
     io(c.session, c.epoch, c.number, c.message, c.subscription_ids);
     io.require(c.subscription_ids.size() <= UINT16_MAX);
 });
+
+template <>
+constexpr auto kFields<CancelDeviceCommands> =
+    shard_command(51, "cancel-commands", [](auto& io, auto& c) { io(c.bodies); });
 
 namespace {
 

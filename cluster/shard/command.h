@@ -80,6 +80,9 @@ inline constexpr unsigned kAckDelayShift = 56;
 struct WillRequest {
     std::string_view message;  // flat
     uint32_t delay_s = 0;
+    // From level 18: when the will is due, it becomes a delayed message for this long. The
+    // will of an MQTT-SN client cannot, because its body is kept for the next connection.
+    uint32_t later_s = 0;
 };
 
 inline constexpr uint32_t kNeverExpires = 0xFFFFFFFF;  // MQTT 5 §3.1.2.11.2
@@ -516,6 +519,9 @@ struct Forward {
     Epoch epoch;
     std::vector<MessageNumber> inputs;      // ascending; at least one
     std::vector<std::string_view> outputs;  // flat
+    // From level 18, one for each output, or none. An output with a delay other than 0 becomes a
+    // delayed message.
+    std::vector<uint32_t> delays_s{};
 };
 
 // The next two are for histories (G13).
@@ -608,6 +614,14 @@ struct SendToDevice {
     bool of_tenant = false;  // as in Attach
     std::string_view message;
     ReceiptAudience audience{};
+    // From level 18: the device's matching subscriptions cap the QoS; see mqtt::command_qos().
+    bool fits_qos = false;
+};
+
+// By an administrator, from level 18: ends these commands as purged. It passes over those that have
+// ended, that a connected device may have been sent, or whose QoS 2 exchange may have begun.
+struct CancelDeviceCommands {
+    std::vector<BodyId> bodies;
 };
 
 // A message that is published later. LimitExceeded: a quota or the disk is full.
@@ -667,7 +681,7 @@ using CommandBody =
                  SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
                  RecallShared, DropDenied, BeginTimeline, TrimGroup, HoldRule, DeclareQueue,
                  TakeFromGroup, SendToDevice, Delay, ReleaseDelayed, CancelDelayed, Suspend,
-                 SetAside>;
+                 SetAside, CancelDeviceCommands>;
 
 struct Command {
     CommandHeader header;

@@ -62,4 +62,7 @@ void full_with_output(auto& io, auto& full, auto& output) {
     io.require(output != ReplayOutput());
 }
 
+template <>
+inline constexpr auto kFields<DelayedKey> = [](auto& io, auto& c) { io(c.due, c.body); };
+
 }  // namespace quorate::cluster

@@ -61,6 +61,7 @@ Will ShardState::Impl::add_will(const WillRequest& request, const mqtt::MessageV
     kept.body = bodies_.add(request.message, *batch_);
     kept.bytes = mqtt::counted_size(request.message);
     kept.delay_s = request.delay_s;
+    kept.later_s = request.later_s;
     kept.target = shard_of_topic(will.topic, identity_.layout);
     kept.expiry_s = will.message_expiry_s;
     kept.qos = static_cast<uint8_t>(will.qos);
@@ -463,6 +464,11 @@ void ShardState::Impl::remove_will(Session& session) {
 
 void ShardState::Impl::publish_will(Session& session) {
     const Will will = take_will(session);
+    if (will.later_s != 0) {
+        ++counters_.wills_published;
+        return delayed_.adopt(due_after(will.later_s), will.body, will.target, holder_of(session),
+                              *batch_);
+    }
     if (!options_.has(ShardRules::StoredGroups) && outbox_.full(will.bytes)) {
         drop(DropReason::OutboxFull,
              {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});

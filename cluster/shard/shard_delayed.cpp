@@ -5,9 +5,28 @@
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/base/hash.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
+namespace {
+
+constexpr std::size_t kRecentDelaysMax = 1024;
+
+DelayedHolder delayed_holder(std::string_view tenant, std::string_view user) {
+    return {std::string(tenant), tenant.empty() && !user.empty() ? hash64(user) : 0};
+}
+
+}  // namespace
+
+DelayedHolder ShardState::Impl::holder_of(const Session& session) {
+    return delayed_holder(session.own_name().tenant, session.identity.view());
+}
+
+// The Raft entry's time is rounded down, so add 1 ms: a message must never be early.
+ClusterTime ShardState::Impl::due_after(uint32_t delay_s) const {
+    return expiry_of(delay_s).next();
+}
 
 void ShardState::Impl::on(const Delay& body) {
     const auto view = decode(body.message);
@@ -31,11 +50,13 @@ void ShardState::Impl::on(const Delay& body) {
                         body.packet_id.value());
         sessions_.mark(*session, SessionTable::kReceived);
     }
-    // The Raft entry's time is rounded down, so add 1 ms: the message must never be early.
-    const ClusterTime due(expiry_of(body.delay_s).value() + 1);
-    delayed_.add(due, body.message, shard_of_topic(view->topic, identity_.layout), body.holder,
-                 *batch_);
-    answer(AnswerCode::Applied);
+    const DelayedKey key =
+        delayed_.add(due_after(body.delay_s), body.message,
+                     shard_of_topic(view->topic, identity_.layout), body.holder, *batch_);
+    if (!keeps_messages()) return answer(AnswerCode::Applied);
+    if (recent_delays_.size() == kRecentDelaysMax) recent_delays_.pop_front();
+    recent_delays_.push_back({header_->lane, header_->number, key});
+    answer(AnswerCode::Applied, DelayResult{key});
 }
 
 void ShardState::Impl::duplicate_delay(const Delay& body) {
@@ -46,7 +67,12 @@ void ShardState::Impl::duplicate_delay(const Delay& body) {
         if (session == nullptr) return;
         taken = std::ranges::binary_search(session->durable->received, body.packet_id.value());
     }
-    answer(taken ? AnswerCode::Duplicate : AnswerCode::LimitExceeded);
+    if (!taken) return answer(AnswerCode::LimitExceeded);
+    const auto first = std::ranges::find_if(recent_delays_, [this](const RecentDelay& each) {
+        return each.number == header_->number && each.lane == header_->lane;
+    });
+    if (first == recent_delays_.end()) return answer(AnswerCode::Duplicate);
+    answer(AnswerCode::Duplicate, DelayResult{first->key});
 }
 
 void ShardState::Impl::on(const ReleaseDelayed& body) {
@@ -89,6 +115,25 @@ void ShardState::Impl::on(const CancelDelayed& body) {
 
 const DelayedMessages& ShardState::delayed() const {
     return impl_->delayed_;
+}
+
+std::optional<DelayedHolder> ShardState::adds_delayed(const Command& command) const {
+    if (const auto* delay = std::get_if<Delay>(&command.body); delay && may_refuse(command))
+        return delay->holder;
+    // A will cannot be refused when it is due, so its CONNECT is.
+    if (const auto* attach = std::get_if<Attach>(&command.body)) {
+        if (!attach->will || attach->will->later_s == 0 || attach->given_up ||
+            !is_new(command.header))
+            return std::nullopt;
+        const auto name =
+            attach->of_tenant ? mqtt::split_tenant_name(attach->client_id) : std::nullopt;
+        return delayed_holder(name.value_or(mqtt::TenantName()).tenant, attach->identity);
+    }
+    const auto* forward = std::get_if<Forward>(&command.body);
+    if (forward == nullptr || forward->delays_s.empty() || !may_refuse(command))
+        return std::nullopt;
+    const Session* const rule = impl_->sessions_.find(forward->session);
+    return rule != nullptr ? std::optional(Impl::holder_of(*rule)) : std::nullopt;
 }
 
 std::optional<ClusterTime> ShardState::next_delayed(DelayedKey after) const {

@@ -1,10 +1,14 @@
 // Commands to one device, and their receipts (G19, R-18).
+#include <algorithm>
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "proto/mqtt/envelope.h"
 #include "proto/mqtt/origin.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
 namespace {
@@ -28,6 +32,15 @@ OutboxEntry direct_entry(BodyId body, std::string_view flat, mqtt::QoS qos,
 
 OutboxTarget node_target(const ConnectionRef& to) {
     return {OutboxTargetKind::Node, ShardId(), to.incarnation};
+}
+
+std::optional<mqtt::QoS> subscribed_qos(const DurableState& device, std::string_view topic) {
+    std::optional<mqtt::QoS> best;
+    for (const auto& [filter, subscription] : device.subscriptions) {
+        if (subscription.share == 0 && mqtt::filter_matches(filter, topic))
+            best = std::max(best.value_or(subscription.qos), subscription.qos);
+    }
+    return best;
 }
 
 }  // namespace
@@ -57,6 +70,10 @@ void ShardState::Impl::on(const SendToDevice& body) {
     if (session->durable) {
         EntryRecord entry;
         entry.qos = view->qos;
+        if (body.fits_qos) {
+            entry.qos = mqtt::command_qos(view->qos, subscribed_qos(*session->durable, view->topic),
+                                          !body.audience.empty());
+        }
         entry.expires_at = expires_at;
         entry.queued_at_s = QueueAges::second_of(now_);
         entry.bytes = mqtt::counted_size(body.message);
@@ -83,6 +100,49 @@ void ShardState::Impl::duplicate_to_device(const SendToDevice& body) {
     if (!producers_.was_refused(*header_)) return answer(AnswerCode::Duplicate);
     answer(takes_device_commands(sessions_.find(body.client_id), body) ? AnswerCode::LimitExceeded
                                                                        : AnswerCode::NotFound);
+}
+
+void ShardState::Impl::on(const CancelDeviceCommands& body) {
+    std::map<SessionId, std::vector<BodyId>> by_session;
+    for (const BodyId id : body.bodies) {
+        if (const DeviceCommands::Open* command = device_commands_.find(id))
+            by_session[command->session].push_back(id);
+    }
+    for (auto& [id, bodies] : by_session) {
+        Session* const session = sessions_.find(id);
+        // The commands of a clean session have left for its connection.
+        if (session == nullptr || !session->durable) continue;
+        std::ranges::sort(bodies);
+        cancel_device_commands(*session, bodies);
+    }
+    tail_.trim(sessions_);
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::cancel_device_commands(Session& session, std::span<const BodyId> bodies) {
+    const auto purged = [&] {
+        return drop(DropReason::Purged, discarded(session.client_id.view()));
+    };
+    std::vector<MessageNumber> found;
+    if (const SuspendedMessages::Backlog* backlog = suspended_.find(session.id)) {
+        for (const auto& [number, kept] : backlog->messages) {
+            if (std::ranges::binary_search(bodies, kept.entry.body)) found.push_back(number);
+        }
+    }
+    for (const MessageNumber number : found)
+        end_suspended(session, number, purged());
+    found.clear();
+    SessionQueue& queue = session.durable->queue;
+    queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
+        if (std::ranges::binary_search(bodies, entry.body) && queue.droppable(number, entry))
+            found.push_back(number);
+        return found.size() < bodies.size();
+    });
+    for (const MessageNumber number : found) {
+        settle(session, number, purged());
+        holds_.dropped(session.id, number, *batch_);
+    }
+    queue.advance();
 }
 
 // Every path that removes a command from a queue or the outbox calls this in the same Raft entry,

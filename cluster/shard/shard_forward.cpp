@@ -44,7 +44,7 @@ void ShardState::Impl::settle_inputs(Session& session, std::span<const MessageNu
     if (session.durable->queue.messages() > 0) actions_->new_messages.push_back(session.id);
 }
 
-void ShardState::Impl::put_output(const Session& session, std::string_view flat) {
+void ShardState::Impl::put_output(const Session& session, std::string_view flat, uint32_t delay_s) {
     mqtt::MessageView message = *decode(flat);
     // Pacing finds the rule by the `publisher` field, and an author would make the message a will.
     if (message.publisher != session.publisher || !message.author.empty() || message.exempt) {
@@ -55,6 +55,11 @@ void ShardState::Impl::put_output(const Session& session, std::string_view flat)
         mqtt::encode_message(record_, message);
         flat = record_;
     }
+    const ShardId owner = shard_of_topic(message.topic, identity_.layout);
+    if (delay_s != 0) {
+        delayed_.add(due_after(delay_s), flat, owner, holder_of(session), *batch_);
+        return;
+    }
     OutboxEntry entry;
     entry.body = bodies_.add(flat, *batch_);
     entry.bytes = mqtt::counted_size(flat);
@@ -62,7 +67,6 @@ void ShardState::Impl::put_output(const Session& session, std::string_view flat)
     entry.qos = static_cast<uint8_t>(message.qos);
     entry.account = account_of(session);
     if (message.retain) entry.awaited = await_key(session.publisher, false);
-    const ShardId owner = shard_of_topic(message.topic, identity_.layout);
     put_outbox({OutboxTargetKind::Topic, owner, Incarnation()}, std::move(entry));
 }
 
@@ -81,9 +85,8 @@ void ShardState::Impl::on(const Forward& body) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
         return answer(AnswerCode::LimitExceeded, result);
     }
-    for (const std::string_view flat : body.outputs) {
-        if (room) put_output(*session, flat);
-    }
+    for (std::size_t at = 0; room && at < body.outputs.size(); ++at)
+        put_output(*session, body.outputs[at], body.delays_s.empty() ? 0 : body.delays_s[at]);
     settle_inputs(*session, body.inputs);
     answer(AnswerCode::Applied, result);
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -150,6 +151,9 @@ class ShardState::Impl {
     // ShardState::trim_point() of a session that has suspended messages.
     [[nodiscard]] MessageNumber suspended_trim_point(const Session& session, uint64_t keep) const;
 
+    // In shard_delayed.cpp.
+    [[nodiscard]] static DelayedHolder holder_of(const Session& session);
+
     // In shard_events.cpp.
     [[nodiscard]] bool has_room_for_events() const;
     // Whether it has a connection without all that the options ask for.
@@ -287,6 +291,7 @@ class ShardState::Impl {
     void on(const CancelDelayed& body);
     void on(const Suspend& body);
     void on(const SetAside& body);
+    void on(const CancelDeviceCommands& body);
 
     // In shard_suspension.cpp.
     void duplicate_suspend(const Suspend& body);
@@ -328,6 +333,7 @@ class ShardState::Impl {
     void take_from_group(SharedGroup& group, MessageNumber number, std::string_view to);
 
     // In shard_delayed.cpp.
+    [[nodiscard]] ClusterTime due_after(uint32_t delay_s) const;
     void release_delayed(DelayedMessages::Entry due);
 
     // In shard_device_commands.cpp.
@@ -338,6 +344,8 @@ class ShardState::Impl {
     // It does nothing if the body is not that of a command. `reason`: see Ending.
     void end_device_command(BodyId id, std::string_view reason);
     void return_direct(OutboxEntry entry, ReturnCause cause);
+    // Requires: a durable session, and `bodies` is sorted.
+    void cancel_device_commands(Session& session, std::span<const BodyId> bodies);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -522,7 +530,7 @@ class ShardState::Impl {
     [[nodiscard]] Session* forwarding_session(const Forward& body);
     [[nodiscard]] bool may_settle(const Session& session, const Forward& body) const;
     void settle_inputs(Session& session, std::span<const MessageNumber> inputs);
-    void put_output(const Session& session, std::string_view flat);
+    void put_output(const Session& session, std::string_view flat, uint32_t delay_s);
     void duplicate_forward(const Forward& body);
 
     // In shard_histories.cpp.
@@ -579,6 +587,15 @@ class ShardState::Impl {
     [[nodiscard]] Status load_clock(const storage::StateStore& store);
     void obey(const ShardLimits& limits);
     void count_after_load();
+
+    // The newest Delay commands, so that a resent one is told its key too. It is in memory only,
+    // and nothing but that result depends on it.
+    struct RecentDelay {
+        Lane lane;
+        CommandNumber number;
+        DelayedKey key;
+    };
+    std::deque<RecentDelay> recent_delays_;
 
     // Of the apply() under way.
     storage::StateBatch* batch_ = nullptr;

@@ -1,5 +1,6 @@
 #include "proto/mqtt/envelope.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "proto/mqtt/properties.h"
@@ -78,6 +79,11 @@ std::optional<uint32_t> delay_of(uint64_t seconds, uint64_t unix_time_s) {
     const uint64_t distance = seconds > unix_time_s ? seconds - unix_time_s : unix_time_s - seconds;
     if (distance > kDelaySecondsMax) return std::nullopt;
     return static_cast<uint32_t>(seconds > unix_time_s ? distance : 0);
+}
+
+QoS command_qos(QoS sent, std::optional<QoS> subscribed, bool reported) {
+    if (!subscribed) return sent;
+    return std::min(sent, std::max(*subscribed, reported ? QoS::AtLeastOnce : QoS::AtMostOnce));
 }
 
 MessageView DeviceCommandEnd::message() const {

@@ -24,6 +24,9 @@ inline constexpr std::string_view kDeviceCommandPrefix = "$command/";
 // A larger number is a Unix time, which may be this far away.
 inline constexpr uint32_t kDelaySecondsMax = 42'949'669;
 
+// The user property of a PUBACK or PUBREC that names the delayed message.
+inline constexpr std::string_view kDelayedIdProperty = "quorate-delayed-id";
+
 // The user properties of a command. The device does not get them.
 inline constexpr std::string_view kTargetProperty = "quorate-target";
 inline constexpr std::string_view kReceiptProperty = "quorate-receipt-topic";
@@ -52,6 +55,17 @@ struct Envelope {
                                                     std::string_view forward, bool delays);
 // Nothing: it is a Unix time that is too far away. One that has passed gives 0.
 [[nodiscard]] std::optional<uint32_t> delay_of(uint64_t seconds, uint64_t unix_time_s);
+
+// Returns the QoS at which a device gets a command. `subscribed` is the best of its subscriptions
+// that match, and `reported` says that a receipt or a caller needs its acknowledgement.
+[[nodiscard]] QoS command_qos(QoS sent, std::optional<QoS> subscribed, bool reported);
+// A command is never retained, so between the nodes that flag says that it is not reported.
+inline void mark_unreported(MessageView& command) {
+    command.retain = true;
+}
+[[nodiscard]] inline bool is_reported(const MessageView& command) {
+    return !command.retain;
+}
 
 // What a shard tells the loop of a caller who waits for the end of a command.
 struct DeviceCommandEnd {

@@ -20,7 +20,10 @@ struct KeyPattern {
 };
 
 // A row goes when the floor reaches its level.
-inline constexpr std::array<KeyPattern, 0> kNewerKeys{};
+inline constexpr std::array kNewerKeys{KeyPattern{
+    18, "republish.topic", "with $delayed/", [](const Element& topic) {
+        return topic.text.starts_with("$delayed/") || topic.text.starts_with("$$delayed/");
+    }}};
 
 // Of the `keys` that the connector has, the first one of the highest level. Requires: the
 // definition has been read.

@@ -1,11 +1,13 @@
 #include "broker/connector/republish/output_maker.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "broker/connector/api/session.h"
+#include "proto/mqtt/envelope.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/properties.h"
 
@@ -32,6 +34,15 @@ bool lacks_value(const Template& source, Fields& fields) {
     return !source.expand(fields, text, note).ok() || lacks;
 }
 
+// Only digits pass, so a value cannot add a level to the topic.
+Status check_delay(std::string_view text) {
+    uint64_t seconds = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
+    if (error == std::errc() && end == text.data() + text.size()) return {};
+    return Error{ErrorCode::InvalidArgument,
+                 "expected $delayed/SECONDS/TOPIC, with a whole number of seconds"};
+}
+
 Error in_key(std::string_view key, const Error& error) {
     return {error.code, fmt::format("republish.{}: {}", key, error.message)};
 }
@@ -41,11 +52,19 @@ Error in_key(std::string_view key, const Error& error) {
 OutputMaker::OutputMaker(Section& republish)
     : topic_text_(republish.text("topic")),
       topic_(republish.templated("topic")),
+      target_(topic_),
+      delay_(target_.take_level_behind(mqtt::kDelayedPrefix)),
       payload_(republish.templated("payload", "${payload}")),
       qos_(static_cast<mqtt::QoS>(republish.number("qos", {0, 2}, 1))),
       retain_(static_cast<Retain>(republish.choice("retain", {"false", "true", "keep"}, 0))) {
     if (republish.failed()) return;
-    Result<std::string> filter = topic_.topic_filter();
+    if (delay_ && delay_->constant()) {
+        if (const Status valid = check_delay(delay_->shape()); !valid.ok()) {
+            republish.fail("topic", in_key("topic", valid.error()).message);
+            return;
+        }
+    }
+    Result<std::string> filter = target_.topic_filter();
     if (filter.ok()) {
         topic_filter_ = std::move(filter).value();
     } else {
@@ -53,11 +72,21 @@ OutputMaker::OutputMaker(Section& republish)
     }
 }
 
+Result<std::string> OutputMaker::make_topic(Fields& fields) const {
+    Result<std::string> topic = target_.expand_topic(fields);
+    if (!topic.ok() || !delay_) return topic;
+    std::string seconds;
+    Status valid = delay_->append(fields, seconds);
+    if (valid.ok()) valid = check_delay(seconds);
+    if (!valid.ok()) return valid.error();
+    return fmt::format("{}{}/{}", mqtt::kDelayedPrefix, seconds, *topic);
+}
+
 Result<mqtt::Message> OutputMaker::make_one(Fields& fields, const Template& payload,
                                             std::size_t bytes_max) const {
     const Message& message = fields.message();
     const mqtt::Message& input = message.content;
-    Result<std::string> topic = topic_.expand_topic(fields);
+    Result<std::string> topic = make_topic(fields);
     if (!topic.ok()) return in_key("topic", topic.error());
     mqtt::Message out;
     out.topic = std::move(topic).value();

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,7 +23,7 @@ class OutputMaker {
     explicit OutputMaker(Section& republish);
 
     [[nodiscard]] const std::string& topic_text() const { return topic_text_; }
-    // Matches the topic of every output.
+    // Matches the topic on which any output is published in the end.
     [[nodiscard]] const std::string& topic_filter() const { return topic_filter_; }
     // One output for each record, or none at all. Only the broker checks a single output against
     // `max_packet_size`.
@@ -38,12 +39,15 @@ class OutputMaker {
   private:
     enum class Retain : uint8_t { No, Yes, Keep };
 
+    [[nodiscard]] Result<std::string> make_topic(Fields& fields) const;
     // Its payload is cut once it is larger than `bytes_max`.
     [[nodiscard]] Result<mqtt::Message> make_one(Fields& fields, const Template& payload,
                                                  std::size_t bytes_max) const;
 
     std::string topic_text_;
     Template topic_;
+    Template target_;                // `topic_` without `$delayed/SECONDS/`
+    std::optional<Template> delay_;  // SECONDS
     std::string topic_filter_;
     Template payload_;
     mqtt::QoS qos_;

@@ -223,9 +223,9 @@ void RulePump::on_no_room(Time now) {
     if (now - *refused_since_ < kRefusalPatience) return;
     fail(cannot_forward_,
          "there is no room for the outputs: a subscriber's `reject` queue is half full, or the "
-         "shard's outbox is above a quarter of "
-         "mqtt.max_outbox_messages, or a disk is above storage.disk_high_water, or the node is "
-         "short of memory");
+         "shard's outbox is above a quarter of mqtt.max_outbox_messages, or too many delayed "
+         "messages wait, or a disk is above storage.disk_high_water, or the node is short of "
+         "memory");
 }
 
 void RulePump::reject(Time now, Message message, std::string cause) {

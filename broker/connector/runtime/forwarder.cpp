@@ -73,6 +73,11 @@ bool Forwarder::take(Client& client, const RuleInput& input, mqtt::Message& outp
     if (input.message.number != 0) return admit_output(front_end_, client, output);
     InboundPublish publish;
     publish.message = output.view();
+    const auto delayed = envelope_of(output);
+    if (delayed) {
+        publish.message.topic = delayed->topic;
+        publish.envelope = &*delayed;
+    }
     if (client.publish(publish).kind == PublishVerdict::Kind::Busy) return false;
     client.channel().count_received(publish.message, output.topic.size() + output.payload.size());
     return true;
@@ -113,11 +118,19 @@ void Forwarder::propose(Client& client) {
         flat.reserve(bytes);  // so that the views stay valid
         for (const RuleInput& input : queued_.inputs) {
             for (const mqtt::Message& output : input.outputs) {
+                mqtt::MessageView view = output.view();
+                if (const auto delayed = envelope_of(output)) {
+                    view.topic = delayed->topic;
+                    view.stamp = 0;  // The delay must not count as latency of the broker.
+                    command.delays_s.resize(command.outputs.size());
+                    command.delays_s.push_back(seconds_until(*delayed).value_or(0));
+                }
                 const std::size_t begin = flat.size();
-                mqtt::encode_message(flat, output.view());
+                mqtt::encode_message(flat, view);
                 command.outputs.push_back(std::string_view(flat).substr(begin));
             }
         }
+        if (!command.delays_s.empty()) command.delays_s.resize(command.outputs.size());
         operation_ = front_end_.sessions().store(client, cluster::CommandBody(std::move(command)));
     } else if (queued_.inputs.size() > 1 && loop.overloaded(1)) {
         answer_ = Forwarded{Forwarded::Outcome::NoRoom};  // the rule tries a smaller batch

@@ -5,14 +5,21 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "broker/frontend/front_end.h"
+#include "proto/mqtt/envelope.h"
 
 namespace quorate::broker::connector {
 
 // As a PUBLISH of MQTT 5.
 [[nodiscard]] bool fits_packet(const mqtt::MessageView& message, uint32_t packet_size_max);
+
+// Of an output whose topic begins with `$delayed/`. It points into the output.
+[[nodiscard]] std::optional<mqtt::Envelope> envelope_of(const mqtt::Message& output);
+// Nothing: it is a Unix time that is too far away.
+[[nodiscard]] std::optional<uint32_t> seconds_until(const mqtt::Envelope& delayed);
 
 // Why the broker does not take it; empty: it does. A content rule refuses it whatever its action,
 // because a quarantine topic could close a loop of rules that no definition shows.

@@ -452,6 +452,25 @@ Result<std::string> Template::topic_filter() const {
     return filter;
 }
 
+std::optional<Template> Template::take_level_behind(std::string_view prefix) {
+    const auto is_literal = [](const Part& part) { return part.source == Source::Literal; };
+    if (parts_.empty() || !is_literal(parts_[0]) || !parts_[0].argument.starts_with(prefix))
+        return std::nullopt;
+    parts_[0].argument.erase(0, prefix.size());
+    const auto last = std::ranges::find_if(
+        parts_, [&](const Part& part) { return is_literal(part) && part.argument.contains('/'); });
+    Template level;
+    level.parts_.assign(parts_.begin(), last);
+    parts_.erase(parts_.begin(), last);
+    if (parts_.empty()) return level;
+    std::string& rest = parts_[0].argument;
+    const std::size_t slash = rest.find('/');
+    level.parts_.push_back({Source::Literal, rest.substr(0, slash)});
+    rest.erase(0, slash + 1);
+    if (rest.empty()) parts_.erase(parts_.begin());
+    return level;
+}
+
 std::string Template::covering_filter() const {
     return filter_of([](const Part& part) {
         return part.source != Source::TopicLevel && part.source != Source::ReceivedAt &&

@@ -104,6 +104,9 @@ class Template {
     // is null, empty or has `/`, `+`, `#` or a control character, and for a topic below `$`.
     // As a/# matches a, so b/${topic[2..]} makes b of it.
     [[nodiscard]] Result<std::string> expand_topic(Fields& fields) const;
+    // If it begins with `prefix`, removes that and the topic level behind it, and returns the
+    // level.
+    [[nodiscard]] std::optional<Template> take_level_behind(std::string_view prefix);
     // A filter that matches every topic that evaluate() can give, where values may have slashes.
     // Requires: no wildcard in its literal parts, and it is not empty.
     [[nodiscard]] std::string covering_filter() const;

@@ -86,6 +86,19 @@ std::string shown_message(const mqtt::Message& message, const Output& form) {
     return streamed_json(json, std::move(out), form);
 }
 
+// Empty: the acknowledgement names no delayed message.
+std::string shown_delayed_id(const mqtt::Ack& ack, const Output& form) {
+    for (const mqtt::Property& each : ack.properties) {
+        if (each.id != mqtt::PropertyId::UserProperty || each.text != mqtt::kDelayedIdProperty)
+            continue;
+        const std::string id(each.value);
+        Rows out{{}, {}, {id}};
+        out.rows.push_back({id});
+        return streamed_json(Json{{"delayed_id", id}}, std::move(out), form);
+    }
+    return {};
+}
+
 // It goes through a listener, not through the administration service, so it tries what clients meet
 // and has no rights but those of its user (G9). Bounded: one packet at a time.
 class Client {
@@ -246,6 +259,9 @@ class Client {
             return Error{ErrorCode::Io,
                          "the broker does not delay messages; set mqtt.delayed_publish"};
         }
+        if (const std::string id = shown_delayed_id(ack, request_.output);
+            !id.empty() && !print(id))
+            return Error{ErrorCode::Io, "cannot write to standard output"};
         const auto why = ack.properties.text(mqtt::PropertyId::ReasonString);
         if (commands && why && why->starts_with("no session"))
             return Error{ErrorCode::NotFound, std::string(*why)};

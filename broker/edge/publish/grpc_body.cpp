@@ -133,6 +133,7 @@ std::string grpc_reply_body(const std::vector<Outcome>& outcomes, bool batch) {
         result.set_error(outcome.error);
         result.set_no_subscribers(outcome.no_subscribers);
         result.set_command_id(outcome.command_id);
+        result.set_delayed_id(outcome.delayed_id);
         if (outcome.status != StatusCode::Ok) reply.set_failed(reply.failed() + 1);
     }
     const std::string bytes =

@@ -289,6 +289,8 @@ std::string outcome_json(const Outcome& outcome) {
     if (outcome.no_subscribers) out += R"(,"no_subscribers":true)";
     if (!outcome.command_id.empty())
         out.append(R"(,"command_id":)").append(json_string(outcome.command_id));
+    if (!outcome.delayed_id.empty())
+        out.append(R"(,"delayed_id":)").append(json_string(outcome.delayed_id));
     return out + '}';
 }
 

@@ -71,6 +71,7 @@ Outcome outcome_of_envelope(const EnvelopeResult& result) {
     using enum EnvelopeResult::Kind;
     switch (result.kind) {
         case Accepted:
+            return {.delayed_id = result.text};
         case Delivered:
             return {};
         case Invalid:

@@ -44,6 +44,7 @@ struct Outcome {
     bool no_subscribers = false;
     bool no_such_client = false;  // which tells this 404 from that of a wrong path
     std::string command_id{};
+    std::string delayed_id{};
 };
 
 // As they go into CONNECT.

@@ -112,6 +112,18 @@ TEST_CASE("a rule's definition needs a topic whose results have a filter") {
           std::vector<std::string>{"alarms/+"});
 }
 
+TEST_CASE("a rule's topic may begin with a delay, which a value cannot escape from") {
+    const std::string keys = "topic: '$delayed/${json:/s}/late/${json:/n}'";
+    CHECK(read_rule(keys)->at(0).driver->output_filters() == std::vector<std::string>{"late/+"});
+    CHECK(read_rule(keys)->at(0).newest_key.level == 18);
+    CHECK(outputs_for(keys, sample_input(R"({"s":5,"n":"a"})")).outputs.at(0).topic ==
+          "$delayed/5/late/a");
+    for (const char* payload : {R"({"s":"5/x","n":"a"})", R"({"s":-1,"n":"a"})", R"({"n":"a"})"})
+        CHECK(outputs_for(keys, sample_input(payload)).cause.contains("whole number of seconds"));
+    for (const char* topic : {"$delayed/soon/t", "$delayed/5", "$delayed//t", "$delayed/5/$SYS/x"})
+        CHECK_FALSE(read_rule(std::string("topic: '") + topic + "'").ok());
+}
+
 TEST_CASE("a trial shows the outputs, or that there are none, or the cause of the dead letter") {
     const Definition rule = read_rule("topic: 'o/${json:/n}'", "where: '${json:/t} > 1', ")->at(0);
     const auto trial = [&rule](const char* payload) {

@@ -6,6 +6,7 @@ target_sources(state_test_2 PRIVATE
     suspension_test.cpp usage_test.cpp visits_test.cpp wildcard_test.cpp)
 target_sources(quorate_cluster_support PRIVATE harness.cpp script.cpp script_print.cpp)
 target_sources(state_test_1 PRIVATE invariants_test.cpp wall_test.cpp)
-target_sources(state_test_3 PRIVATE answer_codec_test.cpp downtime_test.cpp promise_test.cpp)
+target_sources(state_test_3 PRIVATE answer_codec_test.cpp downtime_test.cpp promise_test.cpp
+    waiting_test.cpp)
 target_compile_definitions(state_test_settings INTERFACE
     SHARD_SCRIPTS="tests/unit/shard/scripts")

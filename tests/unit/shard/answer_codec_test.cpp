@@ -47,7 +47,8 @@ std::vector<CommandResult> examples() {
             RouteResult{RouteSerial(5)},
             DetachedResult{true},
             replay,
-            GroupPickResult{7, 1, 8}};
+            GroupPickResult{7, 1, 8},
+            DelayResult{{ClusterTime(1), BodyId(2)}}};
 }
 
 Answer answer_with(const CommandResult& result) {

@@ -109,6 +109,7 @@ std::vector<CommandBody> examples() {
                              MessageNumber(3),
                              {{{"a/#", {}}}, {{"b", {Suspensions::State::Lapsed}}}}});
     all.emplace_back(SetAside{SessionId(1), Epoch(2), MessageNumber(3), "message", {4, 5}});
+    all.emplace_back(CancelDeviceCommands{{BodyId(1), BodyId(2)}});
     return all;
 }
 

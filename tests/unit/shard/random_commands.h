@@ -57,6 +57,7 @@ class RandomCommands {
         if (waiting_) add_waiting_to(body);
         if (budgets_) add_budgets_to(body);
         if (suspensions_) add_suspensions_to(body);
+        if (shard_rules_ >= ShardRules::KeptMessages && (waiting_ || rules_)) add_jobs_to(body);
         if (auto* set = std::get_if<SetLimits>(&body)) set->limits.rules = shard_rules_;
         CommandHeader header;
         const bool leader =
@@ -407,6 +408,53 @@ class RandomCommands {
         }
     }
 
+    [[nodiscard]] JobFailure failure() {
+        return {static_cast<JobFailure::Cause>(1 + below_(6)), SharedBytes(as_bytes(client())), {}};
+    }
+
+    // What feature level 18 adds to jobs, commands to devices and delayed messages.
+    void add_jobs_to(CommandBody& body) {
+        const auto few = [this](uint64_t bound) { return static_cast<uint32_t>(below_(bound)); };
+        if (auto* connect = std::get_if<Attach>(&body)) {
+            if (connect->will && !connect->gateway) connect->will->later_s = few(3);
+        } else if (auto* forward = std::get_if<Forward>(&body)) {
+            while (forward->delays_s.size() < forward->outputs.size())
+                forward->delays_s.push_back(few(3));
+        } else if (!waiting_) {
+            return;
+        } else if (auto* ack = std::get_if<Ack>(&body)) {
+            for (uint64_t i = below_(3); i > 0; --i)
+                ack->failed.push_back({MessageNumber(1 + below_(6)), failure()});
+        } else if (auto* back = std::get_if<OutboxReturn>(&body)) {
+            if (below_(2) == 0) back->failure = failure();
+        } else if (auto* detached = std::get_if<Detached>(&body)) {
+            detached->spares = below_(2) == 0;
+        } else if (auto* job = std::get_if<EnqueueGroup>(&body)) {
+            if (below_(2) != 0) return;
+            // A number of its own, so that it does not pass for a repeat.
+            job->source = {{ShardId(1), Generation(2), {OutboxTargetKind::Group, ShardId(), {}}},
+                           OutboxNumber(++failed_jobs_),
+                           OutboxNumber(failed_jobs_ - 1),
+                           {},
+                           OutboxMark::Failed};
+        } else if (auto* declare = std::get_if<DeclareQueue>(&body)) {
+            if (declare->settings && below_(3) != 0)
+                declare->settings->jobs = {few(3) * 700, few(3) * 5000, few(2) * 1000,
+                                           static_cast<uint16_t>(below_(3)), below_(2) == 0};
+        } else if (auto* take = std::get_if<TakeFromGroup>(&body)) {
+            if (below_(2) == 0) *take = {group(), MessageNumber(below_(9))};
+            for (uint64_t i = below_(3); i > 0; --i)
+                take->numbers.emplace_back(1 + below_(8));
+        } else if (auto* sent = std::get_if<SendToDevice>(&body)) {
+            sent->fits_qos = below_(2) == 0;
+        } else if (std::holds_alternative<Release>(body) && below_(2) == 0) {
+            CancelDeviceCommands cancel;
+            for (uint64_t id = 1 + below_(3); id < 200; id += 1 + below_(3))
+                cancel.bodies.emplace_back(id);
+            body = std::move(cancel);
+        }
+    }
+
     void add_budgets_to(CommandBody& body) {
         if (auto* set = std::get_if<SetLimits>(&body)) {
             if (below_(2) == 0) set->limits.queue_full = QueuePolicy::Pace;
@@ -490,6 +538,7 @@ class RandomCommands {
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;
     uint64_t sessions_ = 0;
+    uint64_t failed_jobs_ = 0;
 };
 
 }  // namespace quorate::cluster::testing

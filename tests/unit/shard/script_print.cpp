@@ -123,6 +123,7 @@ struct PrintResult {
                            : std::string(" forward"));
     }
     void operator()(const GroupPickResult& /*result*/) const {}
+    void operator()(const DelayResult& /*result*/) const {}
     void operator()(const AckResult& r) const {
         out << " first=" << r.first_unacked.value() << " next=" << r.next.value();
         if (r.ignored != 0) out << " ignored=" << r.ignored;
