@@ -73,7 +73,7 @@ std::string BacklogReport::metrics_text() const {
               "Time until a queue budget is used up at its present growth; absent without growth.");
     for (const auto& [budget, time] : budgets_full_in)
         out.add({{"budget", budget}}, static_cast<double>(time.count()));
-    if (backlogs.empty()) return out.take();
+    if (backlogs.empty()) return out.take() + waiting_metrics(waiting);
     using Value = std::optional<double>;
     const auto family = [&](std::string_view name, std::string_view help, const auto& value_of) {
         out.begin(name, help);
@@ -103,7 +103,7 @@ std::string BacklogReport::metrics_text() const {
     family("quorate_backlog_old_policy",
            "1 while a queue keeps the policy that it had before an upgrade; else absent.",
            [](const Backlog& each) { return each.keeps_old_policy ? Value(1) : Value(); });
-    return out.take();
+    return out.take() + waiting_metrics(waiting);
 }
 
 void BacklogWatch::supervise(const cluster::Cluster& cluster,
@@ -114,7 +114,10 @@ void BacklogWatch::supervise(const cluster::Cluster& cluster,
         if (scanning_) return;
     }
     if (scan_.cluster != nullptr && scan_.left.empty()) {
-        BacklogReport report = forecast(cluster.counts());
+        const cluster::ClusterCounts counts = cluster.counts();
+        BacklogReport report = forecast(counts);
+        report.waiting = waiting_.finish(counts);
+        report.findings = judge_.judge(scan_.began, report.waiting);
         const std::lock_guard lock(mutex_);
         latest_ = std::move(report);
     }
@@ -135,9 +138,14 @@ BacklogReport BacklogWatch::latest() const {
     return latest_;
 }
 
+std::chrono::seconds BacklogWatch::oldest_in_groups() const {
+    const std::lock_guard lock(mutex_);
+    return latest_.waiting.oldest_in_groups;
+}
+
 void BacklogWatch::plan(const connector::StoredConnectors* connectors) {
     const uint32_t shards = scan_.cluster->layout().shards;
-    if (!scan_.cluster->declared_backlogs().empty()) {
+    if (waiting_.begin(*scan_.cluster, scan_.began)) {
         for (uint32_t shard = 0; shard < shards; ++shard)
             scan_.left.try_emplace(ShardId(shard));
     }
@@ -170,6 +178,7 @@ void BacklogWatch::post_next() {
 }
 
 void BacklogWatch::read(const cluster::ShardRunner& shard) {
+    waiting_.read(shard);
     if (shard.serving()) {
         add_declared(shard.state(), scan_.found);
         for (const Partition& each : scan_.left.begin()->second)

@@ -1,5 +1,6 @@
 // Watches how full the declared queues, the connectors' queues and the dead letters of both are in
 // the shards that this node leads, and forecasts when they and the node's budgets will be full.
+// The same scan counts and judges the messages that wait there; see waiting_scan.h.
 //
 // A scan visits the shards one after the other on their workers, and nobody waits for it. It leaves
 // out the shards that can hold nothing of this kind. A new leader begins its forecasts anew.
@@ -20,6 +21,7 @@
 #include "broker/admin/overview/backlog_problems.h"
 #include "broker/admin/overview/fill_forecast.h"
 #include "broker/connector/runtime/store.h"
+#include "broker/inspect/waiting_scan.h"
 #include "cluster/runtime/cluster.h"
 #include "cluster/runtime/node_look.h"
 
@@ -28,6 +30,8 @@ namespace quorate::broker {
 struct BacklogReport {
     std::vector<Backlog> backlogs;  // without dead-letter queues that are empty
     std::map<std::string, std::chrono::seconds> budgets_full_in;  // of those that are filling up
+    WaitingFigures waiting;
+    std::vector<WaitingFinding> findings;
 
     // Returns Prometheus text.
     [[nodiscard]] std::string metrics_text() const;
@@ -39,6 +43,7 @@ class BacklogWatch {
     void supervise(const cluster::Cluster& cluster, const connector::StoredConnectors* connectors,
                    std::chrono::nanoseconds now);
     [[nodiscard]] BacklogReport latest() const;
+    [[nodiscard]] std::chrono::seconds oldest_in_groups() const;
 
   private:
     struct Partition {
@@ -63,8 +68,10 @@ class BacklogWatch {
     [[nodiscard]] BacklogReport forecast(const cluster::ClusterCounts& counts);
 
     Scan scan_;  // while scanning_, of the worker that reads a shard; otherwise of the main thread
-    std::map<Key, Forecasts> forecasts_;  // this and the next are of the main thread
+    WaitingScan waiting_;                 // likewise
+    std::map<Key, Forecasts> forecasts_;  // this and the next two are of the main thread
     std::map<std::string, FillForecast> budgets_;
+    WaitingJudge judge_;
 
     mutable std::mutex mutex_;  // guards what follows
     bool scanning_ = false;

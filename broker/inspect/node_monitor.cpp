@@ -16,6 +16,7 @@
 #include "broker/inspect/node_usage.h"
 #include "broker/inspect/session_fields.h"
 #include "broker/inspect/traffic_fields.h"
+#include "broker/inspect/usage_exchange.h"
 #include "broker/net/listener.h"
 #include "cluster/runtime/damage_watch.h"
 #include "cluster/steward/disk_judge.h"
@@ -95,6 +96,7 @@ void NodeMonitor::sample() {
     const std::chrono::milliseconds wall = SystemClock().wall();
     const std::chrono::nanoseconds now = SystemClock().now();
     sample_health(now);
+    sample_tenants(now);
     sample_cpu(now);
     // Only this thread changes the ring, so it may read it without the lock.
     if (parts_.history.due(wall)) {
@@ -138,6 +140,12 @@ void NodeMonitor::sample_health(std::chrono::nanoseconds now) {
     const std::lock_guard lock(mutex_);
     outcomes_.record(now, totals);
     own.set<Metric::LoginsBlocked>(outcomes_.outcomes().blocked_logins > 0 ? 1 : 0);
+}
+
+void NodeMonitor::sample_tenants(std::chrono::nanoseconds now) {
+    const auto report = parts_.tenants.report();
+    const std::lock_guard lock(mutex_);
+    tenant_refusals_.record(std::chrono::floor<std::chrono::seconds>(now), *report);
 }
 
 // An average that forgets within a few minutes.
@@ -194,6 +202,11 @@ EventCounts NodeMonitor::events() const {
     out.paced = metrics.total(Metric::PublishPaced);
     out.evictions = metrics.total(Metric::Evictions);
     out.failed_logins = refused_logins(metrics);
+    out.commands_expired =
+        metrics.value<Metric::DeviceCommandsEnded>(DeviceCommandOutcome::Expired);
+    out.commands_dropped =
+        metrics.value<Metric::DeviceCommandsEnded>(DeviceCommandOutcome::Dropped);
+    out.delayed_refusals = metrics.total(Metric::DelayedRefused);
     return out;
 }
 
@@ -255,7 +268,12 @@ v1::OverviewPart NodeMonitor::overview(const OwnFacts& facts) const {
     const BacklogReport backlogs = parts_.backlogs.latest();
     const NodeCondition found = condition(facts, backlogs);
     add_backlog_problems(backlogs.backlogs, part);
+    add_waiting_problems(backlogs.findings, part);
     add_node_problems(found, part);
+    {
+        const std::lock_guard lock(mutex_);
+        tenant_refusals_.add_problem(part);
+    }
     add_rule_problems(facts.rule_findings(), part);
     v1::NodeOverview& node = *part.mutable_node();
     node.set_version(facts.version);

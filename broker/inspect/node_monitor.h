@@ -14,6 +14,7 @@
 
 #include "broker/admin/overview/history_ring.h"
 #include "broker/admin/overview/node_problems.h"
+#include "broker/admin/overview/tenant_problems.h"
 #include "broker/frontend/front_end_options.h"
 #include "broker/inspect/backlog_watch.h"
 #include "broker/inspect/offline_queues.h"
@@ -26,6 +27,8 @@ class OverviewPart;
 
 namespace quorate::broker {
 
+class UsageExchange;
+
 class NodeMonitor {
   public:
     struct Parts {
@@ -36,6 +39,7 @@ class NodeMonitor {
         HistoryRing& history;                   // outlives a rejoin; used only through this class
         const OfflineQueueWatch& offline_queues;
         const BacklogWatch& backlogs;
+        const UsageExchange& tenants;
         MetricsShard& own_metrics;  // of the main thread
     };
     explicit NodeMonitor(Parts parts);
@@ -50,6 +54,7 @@ class NodeMonitor {
     [[nodiscard]] TrafficReading traffic() const;
     [[nodiscard]] EventCounts events() const;
     void sample_health(std::chrono::nanoseconds now);
+    void sample_tenants(std::chrono::nanoseconds now);
     void sample_cpu(std::chrono::nanoseconds now);
     [[nodiscard]] NodeCondition condition(const OwnFacts& facts,
                                           const BacklogReport& backlogs) const;
@@ -60,9 +65,10 @@ class NodeMonitor {
     std::chrono::nanoseconds cpu_read_at_{0};
     std::atomic<double> busy_cores_{0};
     std::chrono::nanoseconds events_read_at_{0};  // of the main thread
-    mutable std::mutex mutex_;                    // guards parts_.history and the next two
+    mutable std::mutex mutex_;                    // guards parts_.history and the next three
     RecentEvents events_;
     OutcomeWatch outcomes_;
+    TenantRefusals tenant_refusals_;
 };
 
 }  // namespace quorate::broker

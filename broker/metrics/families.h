@@ -16,7 +16,7 @@ class Families {
 
     // What follows belongs to this one: a counter if its name ends in _total, else a gauge.
     void begin(std::string_view name, std::string_view help);
-    // Values of labels may be any text. Requires: a label at least.
+    // Values of labels may be any text.
     void add(Labels labels, double value);
     [[nodiscard]] std::string take() { return std::move(text_); }
 

@@ -12,7 +12,6 @@
 
 #include "broker/admin/status_page.h"
 #include "broker/metrics/memory_watch.h"
-#include "broker/metrics/queue_metrics.h"
 #include "broker/metrics/tenant_metrics.h"
 #include "broker/server/admin_target.h"
 #include "broker/server/connector_admin.h"
@@ -178,8 +177,7 @@ std::string Broker::metrics_page() {
     const bool serving = health_.serving() != nullptr;
     if (!serving) return collector_.metrics_page();
     return collector_.metrics_page() + connectors_->metrics_page() +
-           tenant_metrics(*usage_exchange_->report()) +
-           queue_metrics(cluster_->declared_backlogs()) + backlogs_.latest().metrics_text();
+           tenant_metrics(*usage_exchange_->report()) + backlogs_.latest().metrics_text();
 }
 
 void Broker::log_starting() const {
@@ -541,9 +539,9 @@ void Broker::open_inspector() {
         own.audit_file = audit.files.file;
         own.clients_audit_file = audit.client_files.file;
     }
-    monitor_.emplace(NodeMonitor::Parts{*cluster_, node_.metrics, node_.status,
-                                        [this] { collector_.refresh(); }, carried_.history,
-                                        offline_queues_, backlogs_, node_.own_metrics});
+    monitor_.emplace(NodeMonitor::Parts{
+        *cluster_, node_.metrics, node_.status, [this] { collector_.refresh(); }, carried_.history,
+        offline_queues_, backlogs_, *usage_exchange_, node_.own_metrics});
     rebalancer_.emplace(
         node_door(*cluster_), [this] { return cluster_->summary(); }, node_.clock, node_.log);
     rebalancer_->supervise(std::nullopt, node_.config.cluster.rebalance_rate);

@@ -123,7 +123,8 @@ class Broker {
     std::optional<AclStore> acl_;
     std::optional<CredentialStore> credentials_;
     MessageRules messages_;
-    MetricsCollector collector_{node_, {health_, loops_, listeners_, audit_, will_rights_}};
+    MetricsCollector collector_{node_,
+                                {health_, loops_, listeners_, audit_, will_rights_, backlogs_}};
     std::optional<connector::Manager> connectors_;
     std::optional<Drainer> drainer_;
     std::optional<Reconfigurer> reconfigurer_;

@@ -131,7 +131,9 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     set_pending_metrics(counts.shards, shard);
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
     shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
-    shard.set<Metric::OldestQueued>(counts.shards.oldest_queued_s * std::nano::den);
+    const auto in_groups_s = static_cast<uint64_t>(parts_.backlogs.oldest_in_groups().count());
+    shard.set<Metric::OldestQueued>(std::max(counts.shards.oldest_queued_s, in_groups_s) *
+                                    std::nano::den);
     shard.set<Metric::OldestOffline>(counts.shards.oldest_offline_s * std::nano::den);
     shard.set<Metric::PacingQueues>(counts.shards.pacing_queues);
     shard.set<Metric::DiskLevel>(static_cast<uint64_t>(cluster_->disk_state()));

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/inspect/backlog_watch.h"
 #include "broker/metrics/load_averages.h"
 #include "broker/security/credential_store.h"
 #include "broker/security/will_rights.h"
@@ -24,6 +25,7 @@ class MetricsCollector {
         const ListenerSet& listeners;
         const AuditTrail& audit;
         const WillRights& wills;
+        const BacklogWatch& backlogs;
     };
     MetricsCollector(NodeContext& node, const Parts& parts) : node_(node), parts_(parts) {}
 

@@ -394,7 +394,6 @@ void Cluster::Impl::report(WorkerId worker) {
         counts.pacing_queues = shard->supervisor().pacing_queues();
         if (counts.sessions > counts.attached) shard->stamp_time();
         add(made.shards, counts);
-        shard->state().add_declared_backlogs(made.declared_backlogs);
         const KeptQos0& kept = shard->kept_qos0();
         made.shards.queued_messages += kept.messages();
         made.shards.queued_bytes += kept.bytes();
@@ -687,14 +686,8 @@ const ShardLayout& Cluster::layout() const {
     return impl_->options.layout;
 }
 
-std::map<std::string, uint64_t> Cluster::declared_backlogs() const {
-    std::map<std::string, uint64_t> sums;
-    const std::lock_guard lock(impl_->mutex);
-    for (const WorkerCounts& report : impl_->reports) {
-        for (const auto& [name, messages] : report.declared_backlogs)
-            sums[name] += messages;
-    }
-    return sums;
+QueueTable::Shared Cluster::queues() const {
+    return impl_->queues.get().table;
 }
 
 ClusterCounts Cluster::counts() const {
@@ -716,6 +709,7 @@ ClusterCounts Cluster::counts() const {
     counts.queue_disk_limit = impl_->budgets->limits().disk;
     counts.queue_index_used = impl_->budgets->used(QueueBudget::Index);
     counts.queue_index_limit = impl_->budgets->limits().index;
+    counts.delayed_fill = impl_->budgets->delayed_fill();
     counts.filters = impl_->directory->filters();
     for (uint16_t loop = 0; loop < impl_->exchange->loops(); ++loop) {
         counts.loop_parcels += impl_->exchange->mailbox(LoopId(loop)).size();

@@ -162,6 +162,7 @@ struct ClusterCounts {
     uint64_t queue_disk_limit = 0;
     uint64_t queue_index_used = 0;
     uint64_t queue_index_limit = 0;
+    double delayed_fill = 0;  // see QueueBudgets::delayed_fill()
     uint32_t groups = 0;
     uint32_t groups_leading = 0;
     uint64_t loop_parcels = 0;  // that wait for the loops
@@ -292,9 +293,9 @@ class Cluster {
     // Replaces ShardLimits::client_events and online_events of ClusterOptions::shard. The shards
     // that are led here follow at once. Thread: any, between start() and stop().
     void set_client_events(bool clients, bool online);
-    // The messages in the shards that this node leads, by the share names of declared queues and of
-    // their dead letters. Thread: any.
-    [[nodiscard]] std::map<std::string, uint64_t> declared_backlogs() const;
+    // Returns the table of the last set_queues(), or null before it. Thread: any.
+    // style-exempt(shared_ptr): see QueueTable::Shared
+    [[nodiscard]] std::shared_ptr<const QueueTable> queues() const;
     // Before obey() for the records that `table` was read from. `rules_version` changes with the
     // ACL rules. Thread: any.
     // style-exempt(shared_ptr): see QueueTable::Shared

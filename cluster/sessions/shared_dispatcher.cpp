@@ -297,6 +297,10 @@ uint64_t SharedDispatcher::stranded() const {
     return sum;
 }
 
+std::size_t SharedDispatcher::connected() const {
+    return static_cast<std::size_t>(std::ranges::count_if(members_, &Member::connected));
+}
+
 bool SharedDispatcher::any_connected() const {
     return std::ranges::any_of(members_, &Member::connected);
 }

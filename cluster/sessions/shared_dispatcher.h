@@ -75,6 +75,7 @@ class SharedDispatcher {
     // False when a later leader of the member's shard has spoken.
     [[nodiscard]] bool hears(const Destination& member, Term term);
     [[nodiscard]] bool any_connected() const;
+    [[nodiscard]] std::size_t connected() const;
     // Whether pick() could find a member for a message of QoS 1.
     [[nodiscard]] bool any_takes(Denials except = {}, mqtt::TenantKey tenant = {}) const;
     // Whether each member is listed, or lacks the tenant's grant.

@@ -413,7 +413,7 @@ groups:
       severity: warning
     annotations:
       summary: A message has been queued for more than a day
-      description: Its durable session is offline, or the client does not acknowledge.
+      description: Its durable session is offline, its group has no member, or the client does not acknowledge.
   - alert: QuorateMessagesDropped
     expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_dropped_total{reason=~"queue_messages|queue_bytes"}[10m]))
       > 0
@@ -572,6 +572,118 @@ groups:
     annotations:
       summary: More than 1 % of the acknowledgements took longer than 250 ms over 3 days
       description: Plan for faster disks or more nodes.
+- name: quorate-waiting
+  rules:
+  - alert: QuorateQueueWithoutWorkers
+    expr: sum by (namespace, job, cluster, tenant, queue) (quorate_declared_queue_messages{state=~"waiting|retrying"})
+      > 0 and sum by (namespace, job, cluster, tenant, queue) (quorate_declared_queue_workers) == 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Queue {{ $labels.queue }} has {{ $value | humanize }} jobs, but no worker
+      description: Start its workers, or check their subscriptions.
+  - alert: QuorateQueueBacklogOld
+    expr: max by (namespace, job, cluster, tenant, queue) (quorate_declared_queue_oldest_age_seconds >
+      1800 or quorate_declared_queue_oldest_age_seconds > clamp_min(quorate_declared_queue_max_age_seconds
+      / 2, 20))
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: Queue {{ $labels.queue }} has a job that is {{ $value | humanizeDuration }} old
+      description: Add workers if its jobs wait, and repair them if its jobs are retried.
+  - alert: QuorateQueueDeadLetters
+    expr: sum by (namespace, job, cluster, tenant, queue) (quorate_declared_queue_messages{state="dead"})
+      > 0
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: Queue {{ $labels.queue }} has {{ $value | humanize }} dead letters
+      description: Repair the cause and redrive them, or purge them.
+  - alert: QuorateQueueJobsExpired
+    expr: sum by (namespace, job, cluster, tenant, queue) (increase(quorate_declared_queue_expired_total[10m]))
+      > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: Queue {{ $labels.queue }} has lost {{ $value | humanize }} jobs that expired
+      description: Start or add workers, or give jobs more time.
+  - alert: QuorateQueueFilterDiffers
+    expr: sum by (namespace, job, cluster, tenant, queue) (quorate_declared_queue_stray_workers) > 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: Workers name the queue {{ $labels.queue }}, but with another filter
+      description: They get none of its jobs. Let them subscribe with the queue's filter.
+  - alert: QuorateCommandsFail
+    expr: sum by (namespace, job, cluster, outcome) (increase(quorate_device_commands_total{outcome=~"expired|dropped"}[10m]))
+      > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} commands ended as {{ $labels.outcome }}'
+      description: Their receipts give the devices and the reasons. Remove the cause, and send them again.
+  - alert: QuorateCommandsPilingUp
+    expr: sum by (namespace, job, cluster) (quorate_device_commands_open) >= 1000 and sum by (namespace,
+      job, cluster) (quorate_device_commands_open) > sum by (namespace, job, cluster) (increase(quorate_device_commands_total[5m]))
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} commands wait for their devices'
+      description: Bring the devices back or delete their sessions, and give commands an expiry.
+  - alert: QuorateDelayedRefused
+    expr: sum by (namespace, job, cluster) (increase(quorate_delayed_messages_refused_total[10m])) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} delayed messages were refused'
+      description: Their delays are invalid, or a limit is reached. The log names the clients.
+  - alert: QuorateDelayedFilling
+    expr: max by (namespace, job, cluster) (quorate_delayed_messages_fill_ratio) >= 0.7
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: Delayed messages use {{ $value | humanizePercentage }} of their room
+      description: From 75%, the largest publishers are refused. Cancel some, or raise the limit.
+  - alert: QuorateDelayedOverdue
+    expr: max by (namespace, job, cluster) (quorate_delayed_messages_overdue_seconds unless quorate_delayed_messages_denied
+      > 0) > 300
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: A delayed message is {{ $value | humanizeDuration }} overdue
+      description: Make room in a full queue, speed up the subscribers, or raise mqtt.delayed_rate.
+  - alert: QuorateDelayedDenied
+    expr: sum by (namespace, job, cluster) (quorate_delayed_messages_denied) > 0
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: An ACL rule denies {{ $value | humanize }} delayed messages that are due
+      description: They are dropped after auth.suspend_for. Restore the right, or cancel them.
+  - alert: QuorateTenantNearQuota
+    expr: max by (namespace, job, cluster, tenant, resource) (quorate_tenant_usage / quorate_tenant_quota)
+      >= 0.8
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.resource
+        }}
+      description: Raise the quota if the growth is expected.
+  - alert: QuorateTenantRefused
+    expr: sum by (namespace, job, cluster, tenant) (increase(quorate_tenant_refused_total[10m])) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: A quota refuses clients of tenant {{ $labels.tenant }}
+      description: Raise the quota, or remove what the tenant does not need.
 - name: quorate-clients
   rules:
   - alert: QuorateLoginsFail

@@ -12,6 +12,7 @@ import unittest
 import chart
 from lib.connectors import metrics_with_a_connector
 from lib.nodes import Nodes
+from lib.wait import wait_until
 
 METRIC = re.compile(r"\b(?:quorate|process)_[a-z_]+\b")
 VALUES = {"monitoring": {"rules": {"enabled": True}, "dashboards": {"enabled": True}},
@@ -72,6 +73,12 @@ class Dashboards(chart.ChartCase):
         nodes = Nodes(3)
         self.addCleanup(nodes.stop)
         page = metrics_with_a_connector(nodes.start(), nodes[0].home)
+        for command in "tenant create acme --max-sessions 9", "queue create jobs jobs --max-age 1h":
+            self.assertEqual(nodes[0].ctl(*command.split())[0], 0)
+        for series in "quorate_tenant_quota{", "quorate_declared_queue_workers{":
+            page += wait_until(lambda wanted=series: next(
+                (text for text in (node.http("/metrics")[1] for node in nodes) if wanted in text),
+                ""), series)
         # These have series only while something grows or is full.
         labels = {name: set() for name in re.findall(
             r"^# TYPE (\w+_full_in_seconds|quorate_backlog_\w+) ", page, re.MULTILINE)}

@@ -54,10 +54,21 @@ def refusals(reason):
     return f'quorate_publish_refused_total{{reason="{reason}"}}'
 
 
+def of_queue(name, **labels):
+    inner = "".join(f',{key}="{value}"' for key, value in labels.items())
+    return f'quorate_declared_queue_{name}{{queue="jobs"{inner}}}'
+
+
+def commands(outcome):
+    return f'quorate_device_commands_total{{outcome="{outcome}"}}'
+
+
 def history_drops(reason):
     return f'quorate_history_dropped_total{{connector="h",reason="{reason}"}}'
 
 
+TENANT_USE = 'quorate_tenant_usage{tenant="acme",resource="sessions"}'
+TENANT_REFUSED = 'quorate_tenant_refused_total{tenant="acme"}'
 RUNNING, RETRYING = of_connector("state", state="running"), of_connector("state", state="retrying")
 HEALTHY = {
     # Each pod runs one partition. An outage of five minutes is ordinary.
@@ -76,6 +87,20 @@ HEALTHY = {
     # A pod that becomes a history's leader continues its counts.
     history_drops("bytes"): "_x8 700x100", history_drops("budget"): "_x8 40x100",
     history_drops("age"): "0+100x100", history_drops("purged"): "0x10 500x100",
+    # The workers of a busy queue restart, and an empty queue has none.
+    of_queue("messages", state="waiting"): level(500), of_queue("workers"): "2x8 0x2 2x100",
+    of_queue("messages", state="dead"): level(0), of_queue("stray_workers"): level(0),
+    of_queue("oldest_age_seconds"): level(600), of_queue("expired_total"): level(3),
+    'quorate_declared_queue_messages{queue="new",state="waiting"}': level(0),
+    'quorate_declared_queue_workers{queue="new"}': level(0),
+    # Many commands are under way, and a burst of delayed messages is late.
+    "quorate_device_commands_open": level(2000), commands("delivered"): rising(6000),
+    commands("expired"): level(2), commands("dropped"): level(2),
+    "quorate_delayed_messages_refused_total": level(1), "quorate_delayed_messages_denied": level(0),
+    "quorate_delayed_messages_fill_ratio": level(0.6),
+    "quorate_delayed_messages_overdue_seconds": level(100),
+    'quorate_tenant_quota{tenant="acme",resource="sessions"}': level(100),
+    TENANT_USE: level(79), TENANT_REFUSED: level(5),
     # Five minutes of pacing are ordinary.
     "quorate_publish_paced_total": "0+600x5 3000x100", "quorate_evictions_total": level(2),
     BUDGET_USED: level(7e7), 'quorate_queue_budget_limit_bytes{budget="index"}': level(1e8),
@@ -187,6 +212,19 @@ FAULTS = (
     ("QuorateQueueFull", {backlog("refusing"): "_x10 1x100"}, 12),
     ("QuoratePublishesRefused", {refusals("queue_full"): "9x10 10x100"}, 12),
     ("QuorateQueueKeepsOldPolicy", {backlog("old_policy", "connector"): level(1)}, 5),
+    ("QuorateQueueWithoutWorkers", {"*" + of_queue("workers"): level(0)}, 10),
+    ("QuorateQueueBacklogOld", {of_queue("oldest_age_seconds"): level(1900)}, 5),
+    ("QuorateQueueDeadLetters", {of_queue("messages", state="dead"): level(1)}, 5),
+    ("QuorateQueueJobsExpired", {of_queue("expired_total"): "3x10 4x100"}, 12),
+    ("QuorateQueueFilterDiffers", {of_queue("stray_workers"): level(1)}, 5),
+    ("QuorateCommandsFail", {commands("expired"): "2x10 3x100"}, 12),
+    ("QuorateCommandsPilingUp", {"*" + commands("delivered"): rising(10)}, 20),
+    ("QuorateDelayedRefused", {"quorate_delayed_messages_refused_total": "1x10 2x100"}, 12),
+    ("QuorateDelayedFilling", {"quorate_delayed_messages_fill_ratio": level(0.72)}, 5),
+    ("QuorateDelayedOverdue", {"quorate_delayed_messages_overdue_seconds": rising(60)}, 10),
+    ("QuorateDelayedDenied", {"quorate_delayed_messages_denied": level(1)}, 5),
+    ("QuorateTenantNearQuota", {TENANT_USE: level(85)}, 20),
+    ("QuorateTenantRefused", {TENANT_REFUSED: "5x10 6x100"}, 12),
     ("QuorateQueueBudgetFullSoon", {BUDGET_FULL_IN: level(5 * 3600)}, 5),
     ("QuoratePublishersPaced", {"quorate_publish_paced_total": rising(60)}, 20),
     ("QuorateSubscriberEvicted", {"quorate_evictions_total": "2x10 3x100"}, 12),
@@ -349,6 +387,11 @@ class Rules(chart.ChartCase):
         self.assertEqual(set(re.findall(r'alertname="(\w+)"', self.promtool([scenario(fault)])[1])),
                          {"QuorateQueueFilling", "QuorateQueueFullSoon", "QuorateQueueBudgetHigh",
                           "QuorateQueueBudgetFullSoon"})
+
+    def test_a_backlog_is_old_at_half_of_its_maximum_age(self):
+        tests = [scenario({of_queue("max_age_seconds"): level(age)}, 5) for age in (1300, 1100)]
+        self.assertEqual(re.findall(r'alertname="(\w+)"', self.promtool(tests)[1]),
+                         ["QuorateQueueBacklogOld"])
 
     def test_a_steadily_denied_subscriber_is_quiet_but_a_steadily_denied_publisher_is_not(self):
         code, out = self.promtool([scenario({DENIED_DROPS: rising(600)})])

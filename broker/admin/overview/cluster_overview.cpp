@@ -40,11 +40,12 @@ std::string name_of(const NodeSummary& node) {
     return node.name + (node.replaced_by == NodeId() ? "" : " (replaced)");
 }
 
-// A planned drain, uneven clients and a tenant at its quota are listed, but are no reason for
-// alarm.
+// A planned drain, uneven clients and a tenant at or near its quota are listed, but are no reason
+// for alarm.
 int urgency_of(const v1::Problem& problem) {
     if (is_kind(problem, ProblemKind::NodeDraining) ||
         is_kind(problem, ProblemKind::ClientsUnbalanced) ||
+        is_kind(problem, ProblemKind::TenantQuotaNear) ||
         is_kind(problem, ProblemKind::TenantQuotaReached))
         return 0;
     return problem.severity() == kSeverityCritical ? 2 : 1;
@@ -328,6 +329,12 @@ class ClusterJudge {
             const bool of_rules = is_kind(problem, ProblemKind::RuleTenantUnknown) ||
                                   is_kind(problem, ProblemKind::AclTrustsClientIds);
             if (of_rules && std::ranges::any_of(out_.problems(), same)) continue;
+            // The advice names the subject, while the text has one node's figures.
+            const auto same_subject = [&problem](const v1::Problem& each) {
+                return each.code() == problem.code() && each.advice() == problem.advice();
+            };
+            if (is_about_cluster(problem) && std::ranges::any_of(out_.problems(), same_subject))
+                continue;
             // The replicas of an absent node are always behind.
             if (all_run || !(is_kind(problem, ProblemKind::FollowersBehind) ||
                              is_kind(problem, ProblemKind::FollowersStalled)))
@@ -371,7 +378,12 @@ class ClusterJudge {
                                                  : fmt::format("All {} nodes are healthy", nodes);
         if (out_.problems_size() == 0) return healthy + ".";
         if (out_.problems_size() == 1) return healthy + "; " + out_.problems(0).text();
-        return fmt::format("{}; {} of them take no clients.", healthy, out_.problems_size());
+        const bool all_drain = std::ranges::all_of(out_.problems(), [](const v1::Problem& each) {
+            return is_kind(each, ProblemKind::NodeDraining);
+        });
+        if (all_drain)
+            return fmt::format("{}; {} of them take no clients.", healthy, out_.problems_size());
+        return fmt::format("{}, with {} notices.", healthy, out_.problems_size());
     }
 
     const OverviewInput& input_;

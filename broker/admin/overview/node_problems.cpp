@@ -173,6 +173,11 @@ class NodeJudge {
                   "slow subscriber", "");
         add_event(ProblemKind::PublishersPaced, "delayed", recent.paced, "acknowledgement",
                   " because a subscriber was slow");
+        add_event(ProblemKind::CommandsExpired, "discarded", recent.commands_expired,
+                  "expired command", "");
+        add_event(ProblemKind::CommandsDropped, "dropped", recent.commands_dropped, "command", "");
+        add_event(ProblemKind::DelayedRefused, "refused", recent.delayed_refusals,
+                  "delayed message", "");
         if (recent.failed_logins >= kManyFailedLogins)
             add_event(ProblemKind::LoginsFail, "refused", recent.failed_logins, "login", "");
     }
@@ -214,7 +219,10 @@ EventCounts RecentEvents::recent(const EventCounts& totals) const {
             rise(&EventCounts::failed_logins),
             rise(&EventCounts::queue_refusals),
             rise(&EventCounts::budget_refusals),
-            rise(&EventCounts::lost)};
+            rise(&EventCounts::lost),
+            rise(&EventCounts::commands_expired),
+            rise(&EventCounts::commands_dropped),
+            rise(&EventCounts::delayed_refusals)};
 }
 
 void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {

@@ -29,6 +29,9 @@ struct EventCounts {
     uint64_t queue_refusals = 0;   // messages, at the limit of one queue or outbox
     uint64_t budget_refusals = 0;  // messages, at a budget of the node or at a quota
     uint64_t lost = 0;             // messages that a queue refused when nobody could be told
+    uint64_t commands_expired = 0;
+    uint64_t commands_dropped = 0;
+    uint64_t delayed_refusals = 0;
 };
 
 // Turns totals since the start into the counts of the last kWindow.

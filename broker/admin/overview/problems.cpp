@@ -135,6 +135,50 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Choose a policy. After `quoratectl queue set {0} --full pace` or --full reject, it refuses "
      "publishers when it "
      "is full, and loses nothing. With --full drop_oldest it drops its oldest messages instead."},
+    {ProblemKind::QueueJobsExpired, "queue_jobs_expired", kSeverityWarning,
+     "QuorateQueueJobsExpired",
+     "Start or add workers, or give jobs more time with `quoratectl queue set {0} --max-age off`. "
+     "A message may also have an expiry of its own."},
+    {ProblemKind::QueueFilterDiffers, "queue_filter_differs", kSeverityWarning,
+     "QuorateQueueFilterDiffers",
+     "Such workers form a second group, which keeps nothing for them. Let them subscribe with the "
+     "filter that `quoratectl queue declared` shows for {0}."},
+    {ProblemKind::QueueWithoutWorkers, "queue_without_workers", kSeverityWarning,
+     "QuorateQueueWithoutWorkers",
+     "Start its workers. If they run, check that they subscribe with QoS 1, and with the name and "
+     "the filter that `quoratectl queue declared` shows for {0}."},
+    {ProblemKind::QueueBacklogOld, "queue_backlog_old", kSeverityWarning, "QuorateQueueBacklogOld",
+     "See {0} in `quoratectl queue declared`. If its jobs wait, add workers. If they are retried, "
+     "repair the workers, or set --max-deliveries so that bad jobs become dead letters."},
+    {ProblemKind::QueueDeadLetters, "queue_dead_letters", kSeverityWarning,
+     "QuorateQueueDeadLetters",
+     "Each says why it failed. Repair the cause and run `quoratectl queue redrive {0}`, or delete "
+     "them with queue purge-dead."},
+    {ProblemKind::CommandsPilingUp, "commands_piling_up", kSeverityWarning,
+     "QuorateCommandsPilingUp",
+     "`quoratectl command list` shows their targets. Bring these devices back or delete their "
+     "sessions, and give new commands an expiry."},
+    {ProblemKind::DelayedFilling, "delayed_filling", kSeverityWarning, "QuorateDelayedFilling",
+     "From 75%, the largest publishers' are refused. Find them with `quoratectl delayed list` and "
+     "cancel what is not needed, or raise mqtt.max_delayed_messages or the budgets for queues."},
+    {ProblemKind::DelayedOverdue, "delayed_overdue", kSeverityWarning, "QuorateDelayedOverdue",
+     "`quoratectl delayed list` shows the topics. Make room in a full queue that takes them, speed "
+     "up their subscribers, or raise mqtt.delayed_rate."},
+    {ProblemKind::DelayedDenied, "delayed_denied", kSeverityWarning, "QuorateDelayedDenied",
+     "They are dropped after auth.suspend_for. `quoratectl delayed list` shows them first. Let "
+     "their publishers publish these topics again, or cancel them."},
+    {ProblemKind::TenantRefused, "tenant_refused", kSeverityWarning, "QuorateTenantRefused",
+     "`quoratectl tenant show {0}` has its use and its quotas. Raise the quota with tenant set, or "
+     "remove what the tenant does not need."},
+    {ProblemKind::CommandsExpired, "commands_expired", kSeverityWarning, "QuorateCommandsFail",
+     "Their devices did not take them in time, and their receipts name them. Bring the devices "
+     "back and send the commands again, or give commands a longer expiry."},
+    {ProblemKind::CommandsDropped, "commands_dropped", kSeverityWarning, "QuorateCommandsFail",
+     "Their receipts give the reasons, such as an ended session, a full queue or a refusal by the "
+     "device. Remove the cause, and send the commands again."},
+    {ProblemKind::DelayedRefused, "delayed_refused", kSeverityWarning, "QuorateDelayedRefused",
+     "The log of {0} names the clients. Correct their delays (event=delayed_message_invalid), or "
+     "raise the limit that it names (event=delayed_messages_full)."},
     {ProblemKind::OfflineSessionsQueueing, "offline_sessions_queueing", kSeverityWarning,
      "QuorateSessionsAbandoned",
      "`quoratectl queue list --away` lists the queues. `quoratectl session delete --away-for {0} "
@@ -190,8 +234,11 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Delete what is not needed, or raise the limit on all nodes. It is set by {0}."},
     {ProblemKind::LimitReached, "limit_reached", kSeverityWarning, "QuorateLimitReached",
      "Delete what is not needed, or raise the limit on all nodes. It is set by {0}."},
+    {ProblemKind::TenantQuotaNear, "tenant_quota_near", kSeverityWarning, "QuorateTenantNearQuota",
+     "`quoratectl tenant show {0}` has its use and its quotas. Raise the quota with tenant set if "
+     "the growth is expected."},
     {ProblemKind::TenantQuotaReached, "tenant_quota_reached", kSeverityWarning,
-     "QuorateLimitReached",
+     "QuorateTenantNearQuota",
      "Other tenants are not affected. `quoratectl tenant show {0}` has its use and its quotas."},
     {ProblemKind::TenantPrefixLiteral, "tenant_prefix_literal", kSeverityWarning,
      "QuorateClientsDenied",
@@ -289,8 +336,9 @@ void advise_on_shutdown(v1::Problem& problem) {
 
 void advise_without_quorum(v1::Problem& problem) {
     // The beginnings of the commands that read or change replicated state.
-    constexpr std::array kNeedQuorum{"`quoratectl queue ", "`quoratectl session ",
-                                     "`quoratectl connector ", "`quoratectl node undrain "};
+    constexpr std::array kNeedQuorum{"`quoratectl queue ",     "`quoratectl session ",
+                                     "`quoratectl connector ", "`quoratectl node undrain ",
+                                     "`quoratectl command ",   "`quoratectl delayed "};
     const auto advised = [&](const char* command) {
         return problem.advice().find(command) != std::string::npos;
     };
@@ -329,6 +377,13 @@ void advise_on_return(v1::Problem& problem, std::string_view name) {
 
 bool is_kind(const v1::Problem& problem, ProblemKind kind) {
     return problem.code() == problem_row(kind).code;
+}
+
+bool is_about_cluster(const v1::Problem& problem) {
+    const auto row = std::ranges::find_if(
+        kProblemRows, [&problem](const ProblemRow& each) { return problem.code() == each.code; });
+    return row != kProblemRows.end() && row->kind >= ProblemKind::QueueJobsExpired &&
+           row->kind <= ProblemKind::TenantRefused;
 }
 
 std::string count_text(uint64_t count, std::string_view noun) {

@@ -50,6 +50,19 @@ enum class ProblemKind : uint8_t {
     QueueDeadLettersFilling,
     QueueDeadLettersFull,
     QueueKeepsOldPolicy,
+    QueueJobsExpired,  // From here to TenantRefused, see is_about_cluster().
+    QueueFilterDiffers,
+    QueueWithoutWorkers,
+    QueueBacklogOld,
+    QueueDeadLetters,
+    CommandsPilingUp,
+    DelayedFilling,
+    DelayedOverdue,
+    DelayedDenied,
+    TenantRefused,
+    CommandsExpired,
+    CommandsDropped,
+    DelayedRefused,
     OfflineSessionsQueueing,
     LoginsFail,
     LoginsBlocked,
@@ -69,6 +82,7 @@ enum class ProblemKind : uint8_t {
     ConnectionsHigh,
     LimitNear,
     LimitReached,
+    TenantQuotaNear,
     TenantQuotaReached,
     TenantPrefixLiteral,
     ClientsDenied,
@@ -107,6 +121,8 @@ void advise_on_stopped_writes(v1::Problem& problem);
 void advise_on_replacing(v1::Problem& problem);
 void advise_on_return(v1::Problem& problem, std::string_view name);
 [[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
+// Returns whether several nodes may report this problem of one subject, each by its own shards.
+[[nodiscard]] bool is_about_cluster(const v1::Problem& problem);
 
 // "1 message", "2 messages"
 [[nodiscard]] std::string count_text(uint64_t count, std::string_view noun);

@@ -13,6 +13,7 @@
 #include "broker/admin/overview/merged_history.h"
 #include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/recent_answers.h"
+#include "broker/admin/overview/tenant_problems.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/admin_types/failing_replicas.h"
 #include "broker/inspect/requests.h"
@@ -59,7 +60,9 @@ class OverviewSource {
             describe_problem(ProblemKind::AclRemoved,
                              "The last ACL list was removed, so every topic is open.", "",
                              *out.add_problems());
-        add_tenant_problem(*target_.data.tenant_report(), out);
+        const auto tenants = target_.data.tenant_report();
+        add_tenant_problem(*tenants, out);
+        add_near_quota_problem(*tenants, out);
         // A node may have turned out to be unreachable meanwhile.
         auto after = target_.membership.local_summary();
         if (!after.ok()) return after.error();

@@ -24,9 +24,20 @@ bool QueueBudgets::takes_delayed(uint64_t bytes, uint64_t own_messages, uint64_t
     const auto fits = [](uint64_t used, uint64_t own, uint64_t pool) {
         return used <= (own > pool / 16 ? pool - pool / 4 : pool);
     };
-    const uint64_t indexed = limits_.index / 2 / QueueUsage::kDelayedIndexBytes;
-    return fits(delayed_.load(kRelaxed) + 1, own_messages, std::min(limits_.delayed, indexed)) &&
+    return fits(delayed_.load(kRelaxed) + 1, own_messages, delayed_max()) &&
            fits(delayed_disk_.load(kRelaxed) + bytes, own_bytes, limits_.disk / 2);
+}
+
+uint64_t QueueBudgets::delayed_max() const {
+    return std::min(limits_.delayed, limits_.index / 2 / QueueUsage::kDelayedIndexBytes);
+}
+
+double QueueBudgets::delayed_fill() const {
+    const auto share = [](uint64_t used, uint64_t pool) {
+        return static_cast<double>(used) / static_cast<double>(std::max<uint64_t>(pool, 1));
+    };
+    return std::max(share(delayed_.load(kRelaxed), delayed_max()),
+                    share(delayed_disk_.load(kRelaxed), limits_.disk / 2));
 }
 
 std::chrono::nanoseconds QueueBudgets::pace_delayed(uint32_t messages,

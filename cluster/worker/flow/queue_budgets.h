@@ -55,6 +55,8 @@ class QueueBudgets {
     // sixteenth of it, by the estimate in `own_messages` and `own_bytes`.
     [[nodiscard]] bool takes_delayed(uint64_t bytes, uint64_t own_messages,
                                      uint64_t own_bytes) const;
+    // Returns the used share of that pool, by number or by size, whichever is higher.
+    [[nodiscard]] double delayed_fill() const;
     // Charges delayed messages that leave now to the node's rate, and returns how long their shard
     // has to wait before it releases more. A shard with few therefore never waits behind many.
     [[nodiscard]] std::chrono::nanoseconds pace_delayed(uint32_t messages,
@@ -66,6 +68,8 @@ class QueueBudgets {
 
   private:
     static constexpr std::memory_order kRelaxed = std::memory_order_relaxed;
+
+    [[nodiscard]] uint64_t delayed_max() const;
 
     const QueueBudgetLimits limits_;
     std::atomic<uint64_t> disk_{0};

@@ -11,7 +11,6 @@ namespace quorate::cluster {
 struct WorkerCounts {
     ShardCounts shards;
     ShardCounters counters;
-    std::map<std::string, uint64_t> declared_backlogs;
     uint32_t leading = 0;
     uint32_t groups = 0;
     uint64_t cut_off = 0;

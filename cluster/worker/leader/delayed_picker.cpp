@@ -26,6 +26,13 @@ void DelayedPicker::pace(uint64_t account, ClusterTime until) {
     paced_[account] = std::max(paced_[account], until);
 }
 
+uint64_t DelayedPicker::denied() const {
+    uint64_t messages = 0;
+    for (const auto& [cause, keys] : denied_)
+        messages += keys.size();
+    return messages;
+}
+
 void DelayedPicker::clear() {
     paced_.clear();
     lines_.clear();

@@ -35,6 +35,8 @@ class DelayedPicker {
     [[nodiscard]] Status pick(const ShardState& state, ClusterTime now, uint32_t most,
                               ReleaseDelayed& out);
     void clear();
+    // Returns how many messages are due, but await their right.
+    [[nodiscard]] uint64_t denied() const;
 
   private:
     // A hold without filters stands for the pacing of its account.

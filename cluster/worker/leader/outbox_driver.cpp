@@ -158,7 +158,9 @@ Status OutboxDriver::drive_node(const OutboxTarget& target, Position& position,
 void OutboxDriver::expire(const OutboxTarget& target, const OutboxEntryView& entry) {
     if (target.kind == OutboxTargetKind::Session || target.kind == OutboxTargetKind::Node)
         shared_.handed_over(entry.group, entry.member);
-    const Ending why = shared_.drops().drop(DropReason::Expired, discarded(owner_name(shard_)));
+    const Ending why = shared_.drops().drop(
+        DropReason::Expired,
+        discarded(entry.group.empty() ? owner_name(shard_) : share_filter_of(entry.group)));
     // An entry without a group is a command. OutboxDone would report it as delivered.
     if (target.kind == OutboxTargetKind::Node && entry.group.empty())
         return finished(target, entry.source.number, ReturnCause::Dropped);

@@ -234,6 +234,7 @@ void ShardRunner::applied(LogIndex) {
     if (std::exchange(replay_deferred_, false)) end_deferral();
     if (leading()) {
         schedule_work();
+        count_expired_jobs(actions_.limited);
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
         follow_holds();
@@ -752,8 +753,31 @@ void ShardRunner::release_delayed() {
     if (messages > 0) propose_own(command);
 }
 
+void ShardRunner::count_expired_jobs(std::span<const LimitAction> drops) {
+    const QueueDefinitions* const definitions = services_.context().queues;
+    for (const LimitAction& each : drops) {
+        constexpr auto kExpired = static_cast<std::size_t>(DropReason::Expired);
+        if (each.reason != LabelInfo<DropReason>::values[kExpired]) continue;
+        const auto group = shared_group_of(each.name);
+        if (!group || definitions == nullptr) continue;
+        const QueueTable::Shared table = definitions->get().table;
+        const QueueRecord* const queue =
+            table != nullptr ? table->find(group->substr(0, group->find('/'))) : nullptr;
+        if (queue != nullptr && queue->group() == *group) expired_jobs_[queue->name] += each.count;
+    }
+}
+
+void ShardRunner::forget_expired_jobs() {
+    if (expired_jobs_.empty()) return;
+    const QueueTable::Shared table = services_.context().queues->get().table;
+    std::erase_if(expired_jobs_, [&table](const auto& each) {
+        return table == nullptr || table->find(each.first) == nullptr;
+    });
+}
+
 void ShardRunner::log_drops() {
     if (shared_.drops().unlogged.empty()) return;
+    count_expired_jobs(shared_.drops().unlogged);
     for (const LimitAction& each : std::exchange(shared_.drops().unlogged, {}))
         supervisor_.note(*state_, each, group_->time());
     schedule_flow();
@@ -1036,14 +1060,23 @@ bool ShardRunner::may_refuse(const Command& command) const {
 }
 
 bool ShardRunner::defers(std::string_view command) {
+    // While even the largest holder has room, wills and rules' outputs need not be looked into.
+    const auto may_lack_delayed_room = [&] {
+        const QueueBudgets* const budgets = services_.budgets();
+        return budgets != nullptr &&
+               !budgets->takes_delayed(command.size(), UINT64_MAX, UINT64_MAX);
+    };
     if (is_attach(command) && loaded()) {
-        if (state_->outbox().full_of_wills() && refuse_for_now(command)) return true;
+        if ((state_->outbox().full_of_wills() || may_lack_delayed_room()) &&
+            refuse_for_now(command))
+            return true;
         const auto adopting = claims_.claim(command, *state_);
         if (adopting) propose_now(*adopting);
         return adopting.has_value();
     }
-    if ((holds_.any() || is_delay(command) || is_keep_dead_letter(command)) && loaded() &&
-        refuse_for_now(command))
+    if ((holds_.any() || is_delay(command) || is_keep_dead_letter(command) ||
+         (is_forward(command) && may_lack_delayed_room())) &&
+        loaded() && refuse_for_now(command))
         return true;
     if (defer_ack(command)) return true;
     if (gate_.open()) return defer_replay(command) || defer_forward(command);
@@ -1051,18 +1084,16 @@ bool ShardRunner::defers(std::string_view command) {
 }
 
 bool ShardRunner::lacks_room(std::string_view encoded, const Command& command) {
-    if (const auto* delay = std::get_if<Delay>(&command.body)) {
-        const QueueBudgets* const budgets = services_.budgets();
-        if (budgets == nullptr) return false;
+    const QueueBudgets* const budgets = services_.budgets();
+    if (const auto holder = budgets != nullptr ? state_->adds_delayed(command) : std::nullopt) {
         // Anonymous clients have no account in common, so only the whole pool limits them.
         const DelayedMessages::Holders& holders = state_->delayed().holders();
-        const auto own =
-            delay->holder != DelayedHolder() ? holders.find(delay->holder) : holders.end();
+        const auto own = *holder != DelayedHolder() ? holders.find(*holder) : holders.end();
         const DelayedMessages::Use use =
             own != holders.end() ? own->second : DelayedMessages::Use();
         const uint64_t shards = services_.layout().shards;
-        return !budgets->takes_delayed(encoded.size(), use.messages * shards, use.bytes * shards) &&
-               state_->may_refuse(command);
+        if (!budgets->takes_delayed(encoded.size(), use.messages * shards, use.bytes * shards))
+            return true;
     }
     if (const auto* letter = std::get_if<KeepDeadLetter>(&command.body)) {
         if (!leading() || !state_->is_new(command.header)) return false;

@@ -115,6 +115,7 @@ class ShardRunner final : public GroupRunnerBase {
 
     // WorkerServices::Context::queues has changed.
     void queues_changed() {
+        forget_expired_jobs();
         queues_due_ = true;
         schedule_work();
     }
@@ -164,10 +165,18 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] ShardId shard() const { return shard_; }
     [[nodiscard]] const KeptQos0& kept_qos0() const { return kept_qos0_; }
     [[nodiscard]] const SharedLeader& shared() const { return shared_; }
+    [[nodiscard]] uint64_t delayed_denied() const { return delayed_.denied(); }
+    // The jobs that have expired while this process led the shard, by the names of their queues.
+    [[nodiscard]] const std::map<std::string, uint64_t>& expired_jobs() const {
+        return expired_jobs_;
+    }
 
   private:
     class Staged;
 
+    void count_expired_jobs(std::span<const LimitAction> drops);
+    // Forgets those of queues that are no longer declared.
+    void forget_expired_jobs();
     void report_qos0();
     std::optional<CommandBody> migration() const override;
     void begin_leading() override;
@@ -271,6 +280,7 @@ class ShardRunner final : public GroupRunnerBase {
     SourceHolds holds_{shard_, services_};
     DeadLetterGuard letters_{services_.layout(), holds_};
     DelayedPicker delayed_{holds_, services_.context().delays};
+    std::map<std::string, uint64_t> expired_jobs_;
     QueueSupervisor supervisor_;
     PublishGate gate_;
     ReplicaProbe probe_;

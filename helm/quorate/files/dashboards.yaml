@@ -200,6 +200,91 @@
           about: "Topics with a retained message."
           unit: "short"
           query: 'sum by (pod) (quorate_retained_messages{SELF})'
+- name: waiting
+  title: Queues, commands and tenants
+  about: "Declared queues, commands, delayed messages and the quotas of tenants."
+  rows:
+    - title: Declared queues
+      panels:
+        - title: Jobs by state
+          about: "Open jobs are with a worker, and retrying ones wait for their next attempt."
+          unit: "short"
+          legend: '{{tenant}} {{queue}} {{state}}'
+          query: 'topk(20, sum by (tenant, queue, state) (quorate_declared_queue_messages{SELF,state!="dead"}))'
+        - title: Oldest job
+          about: "Among those that wait for a worker or a retry."
+          unit: "s"
+          alarm: 1800
+          legend: '{{tenant}} {{queue}}'
+          query: 'topk(10, max by (tenant, queue) (quorate_declared_queue_oldest_age_seconds{SELF}))'
+        - title: Workers
+          about: "Connected workers of the queues that have the fewest."
+          unit: "short"
+          legend: '{{tenant}} {{queue}}'
+          query: 'bottomk(10, sum by (tenant, queue) (quorate_declared_queue_workers{SELF}))'
+        - title: Workers with another filter
+          about: "They have a queue's name, but get none of its jobs."
+          unit: "short"
+          legend: '{{tenant}} {{queue}}'
+          query: 'sum by (tenant, queue) (quorate_declared_queue_stray_workers{SELF}) > 0'
+        - title: Dead letters
+          about: "Jobs that have used up their attempts."
+          unit: "short"
+          legend: '{{tenant}} {{queue}}'
+          query: 'sum by (tenant, queue) (quorate_declared_queue_messages{SELF,state="dead"}) > 0'
+        - title: Expired jobs
+          about: "Jobs that were dropped for their age."
+          unit: "ops"
+          legend: '{{tenant}} {{queue}}'
+          query: 'sum by (tenant, queue) (rate(quorate_declared_queue_expired_total{SELF}[$__rate_interval])) > 0'
+    - title: Commands
+      panels:
+        - title: Open commands
+          about: "Commands that wait for their device or its acknowledgement."
+          unit: "short"
+          legend: 'commands'
+          query: 'sum(quorate_device_commands_open{SELF})'
+        - title: Ended commands
+          about: "Commands that were delivered, expired or were dropped."
+          unit: "ops"
+          legend: '{{outcome}}'
+          query: 'sum by (outcome) (rate(quorate_device_commands_total{SELF}[$__rate_interval]))'
+    - title: Delayed messages
+      panels:
+        - title: Room used
+          about: "From 75 %, the largest publishers are refused."
+          unit: "percentunit"
+          alarm: 0.7
+          query: 'quorate_delayed_messages_fill_ratio{SELF}'
+        - title: Refused delayed messages
+          about: "Their delays were invalid, or a limit was reached."
+          unit: "ops"
+          legend: 'refused'
+          query: 'sum(rate(quorate_delayed_messages_refused_total{SELF}[$__rate_interval]))'
+        - title: Overdue
+          about: "Time since the earliest message that still waits was due."
+          unit: "s"
+          alarm: 300
+          legend: 'overdue'
+          query: 'max(quorate_delayed_messages_overdue_seconds{SELF})'
+        - title: Denied delayed messages
+          about: "They are due, and wait because an ACL rule denies them."
+          unit: "short"
+          legend: 'denied'
+          query: 'sum(quorate_delayed_messages_denied{SELF})'
+    - title: Tenants
+      panels:
+        - title: Fullest quotas
+          about: "Use of the quotas to which tenants are closest."
+          unit: "percentunit"
+          alarm: 0.8
+          legend: '{{tenant}} {{resource}}'
+          query: 'topk(10, max by (tenant, resource) (quorate_tenant_usage{SELF} / quorate_tenant_quota{SELF}))'
+        - title: Refusals by tenant
+          about: "Connections and retained messages that a quota has refused."
+          unit: "ops"
+          legend: '{{tenant}}'
+          query: 'sum by (tenant) (rate(quorate_tenant_refused_total{SELF}[$__rate_interval])) > 0'
 - name: clients
   title: Clients and sessions
   about: "Connections, sessions, disconnects and refused clients."
