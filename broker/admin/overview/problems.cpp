@@ -152,7 +152,8 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "repair the workers, or set --max-deliveries so that bad jobs become dead letters."},
     {ProblemKind::QueueDeadLetters, "queue_dead_letters", kSeverityWarning,
      "QuorateQueueDeadLetters",
-     "Each says why it failed. Repair the cause and run `quoratectl queue redrive {0}`, or delete "
+     "`quoratectl queue dead-letters list {0}` gives the causes. Repair the cause and run "
+     "`quoratectl queue redrive {0}`, or delete "
      "them with queue purge-dead."},
     {ProblemKind::CommandsPilingUp, "commands_piling_up", kSeverityWarning,
      "QuorateCommandsPilingUp",
