@@ -60,15 +60,17 @@ void JobDesk::follow_queues() {
                        });
 }
 
+// A bridge and a sleeping device answer when their own links allow.
+bool JobDesk::judges(const Client& client) const {
+    return !client.policy().trusted && !client.policy().may_sleep &&
+           loop_.port->has(cluster::Feature::KeptMessages);
+}
+
 const cluster::JobSettings* JobDesk::settings_of(const Client& client, uint64_t group) {
     if (followed_ != loop_.options.queues) [[unlikely]]
         follow_queues();
     const auto found = queues_.find(group);
-    // A bridge and a sleeping device answer when their own links allow.
-    if (found == queues_.end() || client.policy().trusted || client.policy().may_sleep ||
-        !loop_.port->has(cluster::Feature::KeptMessages))
-        return nullptr;
-    return &found->second;
+    return found != queues_.end() && judges(client) ? &found->second : nullptr;
 }
 
 void JobDesk::join(Client& client, uint64_t group) {

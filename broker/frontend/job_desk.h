@@ -21,6 +21,8 @@ class JobDesk {
   public:
     JobDesk(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
+    // Whether the client's messages from declared queues are jobs.
+    [[nodiscard]] bool judges(const Client& client) const;
     // Returns null unless this client gets the group's messages as jobs. `group` is the hash64 of
     // its "name/filter".
     [[nodiscard]] const cluster::JobSettings* settings_of(const Client& client, uint64_t group);

@@ -244,8 +244,7 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     delivery.denied = access == Access::Denied;
     delivery.set_aside = access == Access::Suspended && !parks;
     delivery.subscription_ids = view.subscription_ids;
-    // Settled unsent: its number is free without a packet from the client.
-    DeliverResult result = DeliverResult::Sent;
+    DeliverResult result = DeliverResult::Sent;  // Settled: its number is free without an answer.
     if (turn == JobDesk::Turn::Later) [[unlikely]] {
         client.channel().reserve(delivery);
         front_end_.jobs().hold(client, view.number.value(), view.group_hash,

@@ -454,7 +454,7 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
         body.hold_will_s = client.planned_will_delay_s();
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
-    body.spares = !recalls.empty() && loop_.port->has(cluster::Feature::KeptMessages);
+    body.spares = !recalls.empty() && front_end_.jobs().judges(client);
     body.recalls = std::move(recalls);
     // Also while events are off here: the shard may have announced the connection.
     body.cause = client.lifecycle.end_cause;

@@ -223,12 +223,6 @@ std::optional<uint64_t> ShardState::oldest_job_ms(std::string_view group,
     return oldest;
 }
 
-void ShardState::add_declared_backlogs(std::map<std::string, uint64_t>& sums) const {
-    for (const auto& [name, group] : impl_->groups_.all()) {
-        if (group.declared) sums[name.substr(0, name.find('/'))] += group.messages.size();
-    }
-}
-
 uint64_t ShardState::held_by_members(std::string_view group) const {
     const std::string filter = share_filter_of(group);
     uint64_t held = 0;

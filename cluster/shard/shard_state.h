@@ -658,8 +658,6 @@ class ShardState {
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
     // Those whose home is here, by their groups, with the settings that they were declared with.
     [[nodiscard]] std::map<std::string, QueueSettings> declared_queues() const;
-    // Adds the messages of each declared queue, also in parts, under its share name.
-    void add_declared_backlogs(std::map<std::string, uint64_t>& sums) const;
     // Parts too, by name; at most `max` above `after`.
     [[nodiscard]] std::vector<std::string> groups(std::string_view after = {},
                                                   std::size_t max = SIZE_MAX) const;

@@ -468,8 +468,8 @@
     METRIC(QueuedBytes, Gauge, Bytes, "quorate_queued_bytes", NoLabel, \
            "Bytes of the messages in the queues of sessions.") \
     METRIC(OldestQueued, GaugeSet, Seconds, "quorate_oldest_queued_age_seconds", NoLabel, \
-           "Age of the oldest unacknowledged message of the durable sessions that this node " \
-           "leads.") \
+           "Age of the oldest queued message of the durable sessions and shared groups that this " \
+           "node leads.") \
     METRIC(PublishPaced, Counter, None, "quorate_publish_paced_total", NoLabel, \
            "Acknowledgements that were delayed because a subscriber is slow.") \
     METRIC(PaceDelay, Counter, Seconds, "quorate_publish_paced_seconds_total", NoLabel, \

@@ -421,8 +421,8 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         is_owed(publish) && message.qos != mqtt::QoS::AtMostOnce && memory_full(to);
     const bool promoted = message.qos == mqtt::QoS::AtMostOnce && to.persists_qos0;
     // Nobody waits for its commit, so only this bounds what is on its way to the log.
-    if (promoted && !services_.lanes().admit_unanswered(group_of(shard_), publish.message.size()) &&
-        publish.ticket == 0 && !publish.source)
+    if (promoted && publish.ticket == 0 && !publish.source &&
+        !services_.lanes().admit_unanswered(group_of(shard_), publish.message.size()))
         return;
     if (returned || denied || may_come_again || overflows || promoted ||
         (message.qos != mqtt::QoS::AtMostOnce && (stores(to) || spills(to, state)))) {
@@ -980,9 +980,11 @@ void SharedLeader::trim(Group& group, const ShardState& state, ClusterTime now) 
 
 // Only the home knows whether any member is connected. If none is, messages keep their place.
 void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
-    if (options_.handover_delay_ms == 0 || group.spread.role() == GroupRole::Part) return;
-    for (const Destination& member :
-         group.dispatcher.take_overdue(now.value(), options_.handover_delay_ms)) {
+    // A worker's loop returns its jobs, so they are left only if that loop's node has ended.
+    constexpr uint32_t kJobsHandoverMs = 2'000;
+    const uint32_t delay_ms = group.has_jobs ? kJobsHandoverMs : options_.handover_delay_ms;
+    if (delay_ms == 0 || group.spread.role() == GroupRole::Part) return;
+    for (const Destination& member : group.dispatcher.take_overdue(now.value(), delay_ms)) {
         services_.lanes().submit(group_of(member.shard), LaneClass::Publish,
                                  lane_token(LaneUser::Unwatched, 0), std::nullopt,
                                  CommandBody(RecallShared{member.session, group.name}));
