@@ -86,6 +86,17 @@ def first_delayed(site: Site, _: int) -> Json:
     return {"id": site.api.call("Queues/DelayedList", limit=1)["messages"][0]["id"]}
 
 
+def spare_command(site: Site, _: int) -> Json:
+    site.publish(["$command/spare/device-0"], target=True)
+    listed = site.api.call("Queues/CommandList", topic="spare/#", limit=1)
+    return {"id": listed["messages"][0]["id"]}
+
+
+def waiting_job(site: Site, _: int) -> Json:
+    site.publish(["jobs/0"])
+    return {}
+
+
 def first_letter(site: Site, _: int) -> Json:
     reply = site.api.call("Connectors/DeadLetterList", name="failing", limit=1)
     return {"ids": [reply["dead_letters"][0]["id"]]}
@@ -227,9 +238,12 @@ QUEUES = [
            name="queue-0").after(rejected_job),
     change("Queues/DeclaredQueuePurgeDead", "DELETE declared-queues/{name}/dead-letters",
            name="queue-0").after(rejected_job),
+    change("Queues/DeclaredQueuePurge", "DELETE declared-queues/{name}/messages",
+           name="queue-0").after(waiting_job),
     read("Queues/DelayedList", "GET delayed-messages", limit=PAGE),
     change("Queues/DelayedCancel", "DELETE delayed-messages/{id}").after(first_delayed),
     read("Queues/CommandList", "GET commands", limit=PAGE),
+    change("Queues/CommandCancel", "DELETE commands/{id}").after(spare_command),
 ]
 
 ACCESS = [

@@ -136,7 +136,7 @@ class Site(Quorate):
                 {"name": f"tenant-{n}", "open": True, "max_sessions": 1000}
                 for n in self.each("tenants")]}),
             "queues.json": json.dumps({"queues": [
-                {"name": f"queue-{n}", "filter": f"jobs/{n}"}
+                {"name": f"queue-{n}", "filter": f"jobs/{n}", "max_deliveries": 1}
                 for n in self.each("declared queues")]}),
             "users": "".join(
                 [f"user-{n}:{HASH}:devices\n" for n in self.each("users")] +

@@ -33,5 +33,6 @@ target_sources(broker_admin PRIVATE
     tenants/tenant_admission.cpp tenants/tenant_leftovers.cpp
     tenants/tenant_sweep.cpp tenants/tenant_views.cpp
     overview/backlog_problems.cpp overview/fill_forecast.cpp
+    overview/tenant_problems.cpp overview/waiting_problems.cpp
     apply/queue_stage.cpp queues/group_purge.cpp queues/queue_removal.cpp queues/queue_views.cpp
-    services/queue_service.cpp)
+    queues/message_selection.cpp services/queue_service.cpp)

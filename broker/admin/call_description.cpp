@@ -4,6 +4,7 @@
 
 #include <quorate/v1/admin.pb.h>
 #include <quorate/v1/apply.pb.h>
+#include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/histories.pb.h>
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.pb.h>
@@ -15,6 +16,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/admin/queues/message_selection.h"
 #include "broker/admin/queues/queue_views.h"
 
 namespace quorate::broker {
@@ -81,7 +83,7 @@ void describe_definition(const Message& request, std::string_view method, AdminC
     } else if (const auto* wanted = as<v1::DeclaredQueuePutRequest>(request)) {
         call.on = stored_queue_name(wanted->name(), wanted->tenant());
     } else if (const auto* queue = as<v1::DeclaredQueueRequest>(request)) {
-        call.on = stored_queue_name(queue->name(), queue->tenant());
+        call.on = stored_queue_name(queue->name(), queue->tenant()) + selection_text(queue->only());
         if (method == "Queues/DeclaredQueueDelete" && queue->delete_data())
             call.detail = " --delete-data";
     } else if (const auto* ban = as<v1::BanRequest>(request)) {
@@ -100,6 +102,8 @@ void describe_data(const Message& request, std::string_view method, AdminCall& c
         if (!peek->group().empty()) call.on = peek->group();
     } else if (const auto* delayed = as<v1::WaitingRequest>(request)) {
         if (!delayed->id().empty()) call.on = delayed->id();
+    } else if (const auto* letters = as<v1::DeadLetterChangeRequest>(request)) {
+        call.on += selection_text(letters->only());
     } else if (const auto* tree = as<v1::TopicTreeRequest>(request)) {
         call.noted = tree->payloads();
         if (call.noted) call.role = AdminRole::Inspect;

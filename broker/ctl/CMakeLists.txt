@@ -20,4 +20,4 @@ target_sources(quorate_ctl PRIVATE
     definitions/desired_state.cpp definitions/key_flags.cpp definitions/keys.cpp
     definitions/plan.cpp definitions/queues.cpp definitions/tenants.cpp definitions/users.cpp
     user_removal.cpp commands/tenant.cpp tenant_scope.cpp commands/waiting.cpp commands/upgrade.cpp
-    upgrade_checks.cpp)
+    upgrade_checks.cpp selection.cpp commands/queue_repair.cpp)

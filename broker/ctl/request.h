@@ -101,6 +101,7 @@ struct ClientQuery {
     std::string owner;          // of sessions: exactly this user's
     bool no_owner = false;      // or those that anonymous clients created
     bool shared = false;        // of queues: those of shared subscriptions
+    bool declared = false;      // of a purge: the name is that of a declared queue
     bool newest_first = false;  // of the messages of a queue
     std::string part;           // of a shared subscription's queue
     std::string state;          // of a search: online or offline
@@ -146,6 +147,17 @@ struct ReplayTarget {
     std::string client;
     std::string connector;
     bool dead_letters = false;
+    std::string queue{};   // a declared one
+    std::string tenant{};  // of that
+};
+
+// Which jobs or dead letters a command is about. Empty fields select all.
+struct MessageSelection {
+    std::string topic;  // a filter
+    std::string since;  // RFC 3339, or a duration before now
+    std::string until;  // exclusive
+
+    [[nodiscard]] bool empty() const { return topic.empty() && since.empty() && until.empty(); }
 };
 
 // The message of `connector try`, beside what it has in MqttRequest.
@@ -209,6 +221,7 @@ struct Request {
     ClientQuery clients;
     HistorySelection history;
     ReplayTarget replay;
+    MessageSelection only;
     SampleMessage sample;
     BrowseSelection browse;
     RebalanceOptions rebalance;

@@ -38,7 +38,9 @@ void name_sender_column(Rows& rows) {
 Rows message_rows(const google::protobuf::Message& entry, const v1::MessageProperties& properties,
                   const Output& form) {
     Rows out = fields_of(entry, form);
-    std::erase(out.rows, std::vector<std::string>{"part", "-"});
+    for (const char* optional : {"part", "job id", "failure", "failed at", "worker", "due at"})
+        std::erase(out.rows, std::vector<std::string>{optional, "-"});
+    std::erase(out.rows, std::vector<std::string>{"attempt", "0"});
     for (std::vector<std::string>& row : out.rows) {
         if (row.front() == "client id") row.front() = "sender";
     }

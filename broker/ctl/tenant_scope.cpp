@@ -61,7 +61,8 @@ void note_tenant_roles(const Command& command, Request& request) {
 
 // The server is sent stored names, because few requests have a field for the tenant.
 std::optional<Refusal> enter_tenant(AdminClient& client, Request& request) {
-    if (request.tenant.name.empty()) return std::nullopt;
+    // The requests for a declared queue have that field.
+    if (request.tenant.name.empty() || request.clients.declared) return std::nullopt;
     v1::TenantShowRequest asked;
     asked.set_name(request.tenant.name);
     v1::TenantReply reply;
@@ -76,6 +77,8 @@ std::optional<Refusal> enter_tenant(AdminClient& client, Request& request) {
         request.name = mount.topic(request.name);
         if (first_level) request.name.pop_back();
     }
+    if (request.command == "queue dead-letters list" && !request.only.topic.empty())
+        request.only.topic = mount.topic(request.only.topic);
     for (std::size_t at = 0; at < fields.size(); ++at) {
         std::string& name = *fields.at(at);
         const Role role = request.tenant.roles.at(at);

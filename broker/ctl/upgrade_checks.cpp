@@ -71,8 +71,8 @@ struct BacklogUse {
 };
 
 BacklogUse use_of(const v1::DeclaredQueue& queue) {
-    return {queue.queued(), queue.settings().max_messages(), queue.queued_bytes(),
-            queue.settings().max_bytes()};
+    return {queue.queued() + queue.retrying(), queue.settings().max_messages(),
+            queue.queued_bytes(), queue.settings().max_bytes()};
 }
 
 // Returns that of the fullest partition.

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/queues/message_selection.h"
 #include "broker/inspect/inspected.h"
 #include "broker/inspect/own_facts.h"
 #include "proto/mqtt/origin.h"
@@ -16,6 +17,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr uint32_t kLetterPageEntries = 500;
+constexpr uint32_t kLetterReadEntries = 2000;
 constexpr std::size_t kLetterPageBytes = 512U << 10;
 constexpr std::size_t kLetterReadBytes = 4U << 20;
 constexpr std::size_t kLetterPayloadBytes = 3U << 20;  // what links and gRPC's clients take at once
@@ -70,6 +72,8 @@ Status read_letters(const cluster::ShardState& state, const cluster::SessionView
     uint32_t room = std::min(read.limit(), kLetterPageEntries);
     std::size_t page_bytes = 0;
     std::size_t read_bytes = 0;
+    uint32_t seen = 0;
+    uint64_t last = 0;
     v1::DeadLetterListReply& page = *out.mutable_page();
     return state.read_dead_letters(session.id, read.from(), [&](const auto& letter) {
         if (read.payload()) {
@@ -78,14 +82,19 @@ Status read_letters(const cluster::ShardState& state, const cluster::SessionView
             describe_content(letter.message, *out.mutable_shown());
             return false;
         }
-        if (room-- == 0 || page_bytes >= kLetterPageBytes || read_bytes >= kLetterReadBytes) {
-            page.set_next(page.dead_letters().rbegin()->id());
+        if (read.before() != 0 && letter.number >= read.before()) return false;
+        if (room == 0 || seen++ == kLetterReadEntries || page_bytes >= kLetterPageBytes ||
+            read_bytes >= kLetterReadBytes) {
+            page.set_next(letter_id(question.partition(), last));
             return false;
         }
+        last = letter.number;
+        read_bytes += letter.message.payload.size();
+        if (!is_selected(read.only(), letter.message.topic, letter.at_ms)) return true;
+        --room;
         v1::DeadLetter& added = *page.add_dead_letters();
         describe_letter(letter, question.partition(), added);
         page_bytes += added.ByteSizeLong();
-        read_bytes += letter.message.payload.size();
         return true;
     });
 }

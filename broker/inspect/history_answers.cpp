@@ -4,25 +4,37 @@
 
 #include "broker/admin/histories/recorded_message.h"
 #include "broker/inspect/inspected.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
 
-void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion& question,
-               v1::RequeuePlan& out) {
-    const cluster::ShardState& state = shard.state();
-    const auto session = state.session(question.client_id());
-    if (!session || !session->durable) return;
+using RequeueRoom = cluster::ShardState::RequeueRoom;
+
+// As for a session, a replay leaves half of the queue to live messages.
+RequeueRoom room_for_replayed_jobs(const cluster::ShardState::GroupQueue& queue) {
+    const auto left = [](uint64_t most, uint64_t used) {
+        const uint64_t half = (most + 1) / 2;
+        return half - std::min(half, used);
+    };
+    uint64_t messages = left(queue.limits.messages_max, queue.messages);
+    if (queue.cap != 0) messages = std::min(messages, left(queue.cap, queue.messages + queue.held));
+    RequeueRoom room;
+    room.messages = static_cast<uint32_t>(messages);
+    room.bytes = left(queue.limits.bytes_max, queue.bytes);
+    if (queue.messages == 0 && messages > 0) room.single_bytes = queue.limits.bytes_max;
+    return room;
+}
+
+// `takes` says whether the target takes a message of that topic and tenant.
+void plan_entries(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion& question,
+                  RequeueRoom room, const auto& takes, v1::RequeuePlan& out) {
     out.set_durable(true);
-    out.set_session(session->id.value());
-    out.set_bytes_max(session->queue_limits.bytes_max);
-    cluster::ShardState::RequeueRoom room = state.requeue_room(session->id);
     if (room.single_bytes != 0) out.set_bytes_max(room.single_bytes);
     bool fits = true;
     for (const v1::RequeuePlanQuestion::Entry& message : question.messages()) {
-        const bool matches =
-            state.requeues(session->id, message.topic(),
-                           shard.services().tenant_of(message.topic(), message.original_topic()));
+        const bool matches = takes(
+            message.topic(), shard.services().tenant_of(message.topic(), message.original_topic()));
         out.add_matches(matches);
         if (matches && room.messages > 0 && message.bytes() <= room.bytes) {
             room = {room.messages - 1, room.bytes - message.bytes(), 0};
@@ -32,6 +44,48 @@ void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion&
         }
         if (fits) out.set_fitting(out.fitting() + 1);
     }
+}
+
+void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion& question,
+               v1::RequeuePlan& out) {
+    const cluster::ShardState& state = shard.state();
+    if (const std::string& group = question.group(); !group.empty()) {
+        const cluster::ShardState::GroupQueue queue = state.group_queue(group);
+        if (queue.declared == nullptr) return;
+        const mqtt::TenantGrant grant = state.group_grant(group);
+        const auto takes = [&](std::string_view topic, mqtt::TenantKey tenant) {
+            return mqtt::filter_matches(cluster::filter_of_group(group), topic) &&
+                   grant.covers(tenant);
+        };
+        out.set_bytes_max(queue.limits.bytes_max);
+        return plan_entries(shard, question, room_for_replayed_jobs(queue), takes, out);
+    }
+    const auto session = state.session(question.client_id());
+    if (!session || !session->durable) return;
+    const auto takes = [&](std::string_view topic, mqtt::TenantKey tenant) {
+        return state.requeues(session->id, topic, tenant);
+    };
+    out.set_session(session->id.value());
+    out.set_bytes_max(session->queue_limits.bytes_max);
+    plan_entries(shard, question, state.requeue_room(session->id), takes, out);
+}
+
+// Requires: the messages are valid. LimitExceeded: nothing was queued, for lack of room.
+Status queue_replayed_jobs(const cluster::ShardLook& look, const std::string& group,
+                           std::span<const std::string_view> messages) {
+    uint64_t bytes = 0;
+    for (const std::string_view flat : messages)
+        bytes += mqtt::counted_size(flat);
+    const Status read = look.read([&](const cluster::ShardRunner& shard) -> Status {
+        const cluster::ShardState::GroupQueue queue = shard.state().group_queue(group);
+        if (queue.declared == nullptr)
+            return Error{ErrorCode::NotFound, "the queue has just been deleted"};
+        const RequeueRoom room = room_for_replayed_jobs(queue);
+        const bool alone = messages.size() == 1 && bytes <= room.single_bytes;
+        if (messages.size() <= room.messages && (bytes <= room.bytes || alone)) return {};
+        return Error{ErrorCode::LimitExceeded, "the queue has no room"};
+    });
+    return read.ok() ? look.add_jobs(group, messages) : read;
 }
 
 Result<std::string> fetch_recorded(const cluster::NodeLook& node,
@@ -98,7 +152,10 @@ Result<v1::RequeuePart> requests::RequeueRecorded::answer(const InspectedShard& 
         !std::ranges::all_of(command.messages, is_valid))
         return cluster::malformed_request();
     // A new look, since the fetch may have used up the time of the first.
-    const Status queued = node.shard(shard.id).requeue(command);
+    const cluster::ShardLook look = node.shard(shard.id);
+    const Status queued = question.group().empty()
+                              ? look.requeue(command)
+                              : queue_replayed_jobs(look, question.group(), command.messages);
     if (queued.ok()) return Reply();
     if (queued.error().code != ErrorCode::LimitExceeded) return queued.error();
     v1::RequeuePart part;

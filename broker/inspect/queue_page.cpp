@@ -6,7 +6,11 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include "broker/admin/queues/message_selection.h"
+#include "broker/admin/readable.h"
 #include "broker/inspect/message_fields.h"
+#include "cluster/sessions/job.h"
+#include "proto/base/number.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -19,11 +23,31 @@ struct ScannedMessage {
     std::optional<v1::QueueEntry> entry;  // none: it does not match
 };
 
-v1::QueueEntry queue_entry(uint64_t number, const mqtt::MessageView& message, const char* state) {
+void describe_job(const mqtt::MessageView& message, v1::QueueEntry& out) {
+    const auto text = [&message](std::string_view name) {
+        constexpr std::size_t kShownBytes = 1100;  // a client ID may have 64 KiB
+        return readable(std::string(cluster::job_property(message, name).substr(0, kShownBytes)));
+    };
+    out.set_job_id(text(cluster::kJobIdProperty));
+    out.set_attempt(parse_number<uint32_t>(text(cluster::kJobAttemptProperty)).value_or(0));
+    out.set_failure(text(cluster::kJobFailureProperty));
+    out.set_failed_at(text(cluster::kJobFailedAtProperty));
+    out.set_worker(text(cluster::kJobWorkerProperty));
+}
+
+v1::QueueEntry queue_entry(const QueueSource& source, uint64_t number,
+                           const mqtt::MessageView& message, const char* state) {
     v1::QueueEntry entry;
     describe_message(message, entry);
     entry.set_number(number);
     entry.set_state(state);
+    if (!source.jobs) return entry;
+    describe_job(message, entry);
+    if (MessageNumber(number) >= cluster::kFirstRetry) {
+        entry.set_state("retrying");
+        entry.set_due_at(
+            utc_text(source.retry_epoch_ms + cluster::retry_due(MessageNumber(number)).value()));
+    }
     return entry;
 }
 
@@ -32,7 +56,7 @@ Status read_queue_content(const QueueSource& source, const v1::QueueQuestion& qu
     const uint64_t wanted = question.from();
     const auto take = [&](uint64_t number, const mqtt::MessageView& message, const char* state) {
         if (wanted != 0 && number != wanted) return false;
-        *out.add_messages() = queue_entry(number, message, state);
+        *out.add_messages() = queue_entry(source, number, message, state);
         copy_content(message, out);
         return false;
     };
@@ -69,7 +93,7 @@ Status read_queue_page(const QueueSource& source, const v1::QueueQuestion& quest
         return Error{ErrorCode::InvalidArgument, "expected a valid topic filter"};
     const uint32_t limit =
         question.limit() == 0 ? kQueueStepMessages : std::min(question.limit(), kQueueStepMessages);
-    const uint32_t count = filter.empty() ? limit : kQueueStepMessages;
+    const uint32_t count = filter.empty() && !question.has_times() ? limit : kQueueStepMessages;
 
     // Stores read forwards, so a step from the newest end reads its range and turns it round.
     const bool backwards = question.newest_first();
@@ -85,8 +109,12 @@ Status read_queue_page(const QueueSource& source, const v1::QueueQuestion& quest
         if (number >= end) return false;
         ScannedMessage& added = scanned.emplace_back();
         added.number = number;
-        if (filter.empty() || mqtt::filter_matches(filter, message.topic))
-            added.entry = queue_entry(number, message, state);
+        const bool in_time =
+            !question.has_times() ||
+            is_selected(question.times(), message.topic,
+                        selection_time_ms(message, source.jobs, source.dead_letters));
+        if (in_time && (filter.empty() || mqtt::filter_matches(filter, message.topic)))
+            added.entry = queue_entry(source, number, message, state);
         bytes += mqtt::encoded_message_size(message);
         return backwards ? number + 1 < end : bytes < kQueueStepBytes;
     };

@@ -1,4 +1,4 @@
-// One bounded step through a queue, in either direction and with a topic filter.
+// One bounded step through a queue, in either direction and with a selection.
 //
 // Thread: that of the queue's owner, which a step holds up for about a millisecond. Errors:
 // InvalidArgument for the filter, NotFound for a message, and those of the source.
@@ -30,6 +30,10 @@ struct QueueSource {
     // Where the newest `count` messages below `before` begin, or fewer of them if they have more
     // than kQueueStepBytes. `before` if there is none.
     std::function<uint64_t(uint64_t before, uint32_t count)> page_before;
+    // These three are for the groups of a declared queue.
+    bool jobs = false;
+    bool dead_letters = false;
+    uint64_t retry_epoch_ms = 0;  // added to retry_due(), it gives ms since the Unix epoch
 };
 
 [[nodiscard]] Status read_queue_page(const QueueSource& source, const v1::QueueQuestion& question,

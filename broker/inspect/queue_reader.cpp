@@ -68,7 +68,16 @@ Status read_group_queue(const cluster::ShardRunner& shard, const v1::QueueQuesti
         }
     }
     QueueSource source;
-    source.end = state.group_queue(name).last.value() + 1;
+    const cluster::ShardState::GroupQueue queue = state.group_queue(name);
+    const MessageNumber last =
+        queue.retrying == 0
+            ? queue.last
+            : state.group_page_before(name, MessageNumber(UINT64_MAX), 1, kQueueStepBytes);
+    source.end = last.value() + 1;
+    source.jobs = queue.declared != nullptr;
+    source.dead_letters = source.jobs && queue.declared->dead_letters;
+    source.retry_epoch_ms =
+        shard.shared().wall_ms() - (shard.time().value() + state.clock().downtime_ms);
     source.read = [&](uint64_t from, uint32_t count, const QueueSource::Visit& visit) {
         return state.read_group(name, MessageNumber(from), count, shard.time(),
                                 [&](MessageNumber number, const mqtt::MessageView& message) {

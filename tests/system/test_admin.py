@@ -19,7 +19,7 @@ OK, FAILURE, USAGE, NOT_FOUND, DENIED, UNAVAILABLE, CONFLICT = range(7)
 # What a verb needs besides its words, so that it gets as far as asking a server.
 NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
           "ACTION": "publish", "GROUP": "meta", "OPTION": "log", "SETTING": "a=1",
-          "FILE": "-", "METHOD": "NodeList", "FILTER": "a/#"}
+          "FILE": "-", "METHOD": "NodeList", "ID": "0-0-1", "FILTER": "a/#"}
 MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("--yes",),
         "acl test": ("a/b",), "top": ("--once",), "connector remove": ("--yes",),
         "connector dead-letters purge": ("--yes",), "connector browse": ("somebody",),
@@ -28,6 +28,7 @@ MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("
         "tenant purge": ("--yes",), "tenant forget": ("--yes",), "acl remove": ("somebody",),
         "tenant set": ("--max-sessions", "1"), "queue set": ("--max-age", "1h"),
         "queue delete": ("--yes",), "queue purge-dead": ("--yes",),
+        "queue dead-letters purge": ("--yes",), "command cancel": ("--yes",),
         "delayed cancel": ("--topic", "a", "--yes"),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
@@ -36,7 +37,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                      "limits show", "tls reload", "raft transfer-leader", "raft snapshot",
                      "node logs", "node loglevel", "node config", "config export", "debug dump",
                      "listener enable", "listener disable", "trace start", "trace stop",
-                     "cluster rebalance", "queue redrive",
+                     "cluster rebalance", "queue redrive", "queue dead-letters redrive",
                      "connector pause", "connector resume", "connector skip",
                      "connector dead-letters redrive", "node scrub", "user ban", "user unban"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
@@ -49,9 +50,10 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "history purge", "user generate", "apply", "tenant create", "tenant set",
                    "tenant purge", "tenant forget",
                    "tenant remove", "queue create", "queue set", "queue delete",
-                   "queue purge-dead", "delayed cancel", "user forget"),
+                   "queue purge-dead", "delayed cancel", "user forget",
+                   "queue dead-letters purge", "command cancel"),
          "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show",
-                     "history read")}
+                     "history read", "queue dead-letters show")}
 LESSER_ROLES = ("read", "inspect", "operate")
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
@@ -144,6 +146,9 @@ class Administrators(unittest.TestCase):
         history = "connectors: {somebody: {from: a, history: {age: 1h, bytes: 1MiB}}}"
         self.assertEqual(ctl(f"127.0.0.1:{broker.admin_port}", "connector", "put", "-",
                              given=history, env={"QUORATECTL_TOKEN": tokens["admin"]})[0], OK)
+        # Likewise, a queue is looked up before one of its dead letters is shown.
+        self.assertEqual(ctl(f"127.0.0.1:{broker.admin_port}", "queue", "create", "somebody", "a",
+                             env={"QUORATECTL_TOKEN": tokens["admin"]})[0], OK)
         for verb in verbs():
             name = name_of(verb)
             needed = next((role for role, names in ROLES.items() if name in names), "read")

@@ -26,7 +26,7 @@ NEEDS = {
         HistoryPurge TopicPublish ApplyBegin ApplyStage ApplySwitch TenantCreate TenantUpdate
         TenantPurge TenantForget
         TenantRemove DeclaredQueueCreate DeclaredQueueUpdate DeclaredQueueDelete
-        DeclaredQueuePurgeDead DelayedCancel UserForget""",
+        DeclaredQueuePurge DeclaredQueuePurgeDead DelayedCancel CommandCancel UserForget""",
 }
 
 

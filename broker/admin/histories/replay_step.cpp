@@ -12,6 +12,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/histories/history_source.h"
 #include "broker/admin/histories/recorded_message.h"
+#include "broker/admin/queues/queue_views.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/history/history_position.h"
@@ -74,6 +75,7 @@ class ReplayStep {
     struct Queue {
         std::string client_id;
         uint64_t session = 0;  // as of the last plan
+        std::string group{};   // of a declared queue, in place of the two above
     };
 
     [[nodiscard]] uint64_t taken() const {
@@ -87,9 +89,12 @@ class ReplayStep {
     }
 
     [[nodiscard]] grpc::Status open_target() {
+        if (request_.has_to_queue()) return open_declared(request_.to_queue());
+        if (!request_.tenant().empty()) return {INVALID_ARGUMENT, "only a queue has a tenant"};
         if (request_.has_to_client()) return open_client(request_.to_client());
         if (!request_.has_to_connector())
-            return {INVALID_ARGUMENT, "a replay needs a client or a connector as its target"};
+            return {INVALID_ARGUMENT,
+                    "a replay needs a client, a connector or a queue as its target"};
         const std::string& name = request_.to_connector();
         const std::optional<ConnectorEntry> entry =
             call_.target.definitions.connectors().find(name);
@@ -124,6 +129,20 @@ class ReplayStep {
         // Also an empty range is refused for a target that does not exist.
         v1::RequeuePlan plan;
         return ask_plan(queues_.front(), {}, plan);
+    }
+
+    [[nodiscard]] grpc::Status open_declared(const std::string& name) {
+        if (request_.dead_letters())
+            return {INVALID_ARGUMENT, "dead letters can be replayed only to their connector"};
+        const auto record = stored_queue(*call_.target.definitions.users(),
+                                         stored_queue_name(name, request_.tenant()));
+        if (!record) return not_found("queue", name);
+        if (!call_.target.membership.has(cluster::Feature::KeptMessages)) {
+            return {FAILED_PRECONDITION,
+                    "a replay into a queue requires feature level 18; finish the upgrade first"};
+        }
+        queues_.push_back({"", 0, record->group()});
+        return grpc::Status::OK;
     }
 
     [[nodiscard]] grpc::Status fix_range() {
@@ -203,6 +222,7 @@ class ReplayStep {
     }
 
     [[nodiscard]] ShardId shard_of_queue(const Queue& queue) const {
+        if (!queue.group.empty()) return cluster::shard_of_group(queue.group, call_.target.layout);
         return shard_of(queue.client_id, call_.target.layout.shards);
     }
 
@@ -210,6 +230,7 @@ class ReplayStep {
                                         v1::RequeuePlan& plan) {
         const int count = about.messages_size();
         about.set_client_id(queue.client_id);
+        about.set_group(queue.group);
         auto answer = leaders_.ask<requests::PlanRequeue>(shard_of_queue(queue), about);
         if (!answer.ok()) return status_of(answer.error());
         plan = std::move(*answer);
@@ -217,6 +238,8 @@ class ReplayStep {
             return status_of(cluster::invalid_reply());
         queue.session = plan.session();
         if (plan.durable()) return grpc::Status::OK;
+        if (!queue.group.empty())
+            return {UNAVAILABLE, "the shard of the queue is not ready; try again"};
         return {NOT_FOUND, fmt::format("{:.256} has no durable session, and only such a session "
                                        "takes a replay",
                                        queue.client_id)};
@@ -263,6 +286,7 @@ class ReplayStep {
         const std::vector<std::size_t>& places) const {
         v1::RequeueQuestion about;
         about.set_session(queue.session);
+        about.set_group(queue.group);
         if (batch.front().flat.size() <= kRequeueInlineBytes) {
             for (const std::size_t at : places)
                 about.add_messages(batch[at].flat);

@@ -70,12 +70,35 @@ const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueue
     return nullptr;
 }
 
+// Null: they are valid, and `jobs` has them.
+const char* take_job_settings(const AdminTarget& target, const v1::QueueSettings& given,
+                              cluster::JobSettings& jobs) {
+    if (given.prefetch() > UINT16_MAX) return "prefetch: expected 1 to 65535, or auto";
+    if (given.has_qos0() && given.qos0() != "persist" && given.qos0() != "live")
+        return "qos0: expected persist or live";
+    if (given.has_retry_delay_ms()) jobs.retry_delay_ms = given.retry_delay_ms();
+    if (given.has_retry_delay_max_ms()) jobs.retry_delay_max_ms = given.retry_delay_max_ms();
+    if (given.has_ack_timeout_ms()) jobs.ack_timeout_ms = given.ack_timeout_ms();
+    if (given.has_prefetch()) jobs.prefetch = static_cast<uint16_t>(given.prefetch());
+    if (given.has_qos0()) jobs.persists_qos0 = given.qos0() == "persist";
+    if (jobs.retry_delay_ms > jobs.retry_delay_max_ms)
+        return "retry_delay: expected at most retry_delay_max, which is 5m by default; set both";
+    if (jobs != cluster::JobSettings() && !target.membership.has(cluster::Feature::KeptMessages))
+        return "retry_delay, retry_delay_max, ack_timeout, prefetch and qos0 require feature level "
+               "18; finish the upgrade first";
+    return nullptr;
+}
+
+const char* qos0_name(const cluster::JobSettings& jobs) {
+    return jobs.persists_qos0 ? "persist" : "live";
+}
+
+}  // namespace
+
 mqtt::Mount mount_of_queue(const cluster::UserTable& records, const cluster::QueueRecord& queue) {
     const auto tenant = stored_tenant(records, mqtt::tenant_of_share_name(queue.name));
     return tenant ? mqtt::Mount::of_tenant(tenant->name, tenant->prefix) : mqtt::Mount();
 }
-
-}  // namespace
 
 std::string WaitingId::text() const {
     return fmt::format("{}-{}-{}", shard.value(), key.due.value(), key.body.value());
@@ -147,6 +170,8 @@ Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
                             : filter;
     }
     if (const char* const fault = take_settings(request.settings(), record)) return invalid(fault);
+    if (const char* fault = take_job_settings(target, request.settings(), record.settings.jobs))
+        return invalid(fault);
     if (request.settings().has_full() && target.membership.has(cluster::Feature::KeptMessages))
         record.settings.chosen = true;
     if (const char* const fault = take_cross_tenant(target, request, !base, record.settings))
@@ -185,14 +210,18 @@ std::string reach_warning(const cluster::QueueRecord& record, const TenantTable*
 std::string audited_queue(const std::optional<cluster::QueueRecord>& record) {
     if (!record) return "none";
     const cluster::QueueSettings& settings = record->settings;
+    const cluster::JobSettings& jobs = settings.jobs;
     constexpr std::array kCrossing{"", "", ", cross_tenant false", ", cross_tenant true"};
     return fmt::format(
         "filter {}, max_messages {}, max_bytes {}, full {}, max_age {}s, max_deliveries {}, emqx "
-        "{}{}",
+        "{}{}, retry_delay {}ms, retry_delay_max {}ms, ack_timeout {}, prefetch {}, qos0 {}",
         record->filter, settings.limits.messages_max, settings.limits.bytes_max,
         kFullNames.at(static_cast<std::size_t>(settings.limits.policy)), settings.age_s,
         settings.deliveries_max, record->emqx,
-        kCrossing.at(static_cast<std::size_t>(settings.cross_tenant)));
+        kCrossing.at(static_cast<std::size_t>(settings.cross_tenant)), jobs.retry_delay_ms,
+        jobs.retry_delay_max_ms,
+        jobs.ack_timeout_ms == 0 ? "off" : fmt::format("{}ms", jobs.ack_timeout_ms),
+        jobs.prefetch == 0 ? "auto" : std::to_string(jobs.prefetch), qos0_name(jobs));
 }
 
 QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::QueueRecord> queues,
@@ -236,6 +265,8 @@ void QueueSurvey::add(const v1::WaitingPart::Group& found) {
     sum.set_queued(before.queued() + found.queued());
     sum.set_queued_bytes(before.queued_bytes() + found.queued_bytes());
     sum.set_held(before.held() + found.held());
+    sum.set_retrying(before.retrying() + found.retrying());
+    sum.set_oldest_age_seconds(std::max(before.oldest_age_seconds(), found.oldest_age_seconds()));
 }
 
 const v1::WaitingPart::Group& QueueSurvey::group(const std::string& name) const {
@@ -288,6 +319,12 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     settings.set_max_age_seconds(record.settings.age_s);
     settings.set_max_deliveries(record.settings.deliveries_max);
     settings.set_emqx(record.emqx);
+    const cluster::JobSettings& jobs = record.settings.jobs;
+    settings.set_retry_delay_ms(jobs.retry_delay_ms);
+    settings.set_retry_delay_max_ms(jobs.retry_delay_max_ms);
+    settings.set_ack_timeout_ms(jobs.ack_timeout_ms);
+    settings.set_prefetch(jobs.prefetch);
+    settings.set_qos0(qos0_name(jobs));
     const cluster::CrossTenant crossing = record.settings.cross_tenant;
     if (crossing == cluster::CrossTenant::Yes || crossing == cluster::CrossTenant::No)
         settings.set_cross_tenant(crossing == cluster::CrossTenant::Yes);
@@ -303,7 +340,10 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
                   !(record.settings.chosen && out.keeps_old_policy()));
     out.set_passed_over(own.passed_over());
     out.set_members(own.members());
-    out.set_queued(own.queued());
+    out.set_queued(own.queued() - own.retrying());
+    out.set_open(own.held());
+    out.set_retrying(own.retrying());
+    out.set_oldest_age_seconds(own.oldest_age_seconds());
     out.set_queued_bytes(own.queued_bytes());
     out.set_dead_letters(group(dead).queued());
 }

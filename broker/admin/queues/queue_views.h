@@ -15,6 +15,7 @@
 #include "broker/tenants/tenant_table.h"
 #include "cluster/meta/queue_table.h"
 #include "cluster/runtime/node_look.h"
+#include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace grpc {
@@ -22,8 +23,6 @@ class Status;
 }
 
 namespace quorate::broker {
-
-// Each shard walks all of them at each change, and one answer between nodes lists them.
 
 // The name of a delayed message or a command for administrators, and a place in their lists.
 struct WaitingId {
@@ -39,6 +38,9 @@ struct WaitingId {
 [[nodiscard]] std::string stored_queue_name(std::string_view name, std::string_view tenant);
 [[nodiscard]] std::optional<cluster::QueueRecord> stored_queue(const cluster::UserTable& records,
                                                                std::string_view stored_name);
+// Returns an empty mount for a queue outside tenants.
+[[nodiscard]] mqtt::Mount mount_of_queue(const cluster::UserTable& records,
+                                         const cluster::QueueRecord& queue);
 // What the request leaves out comes from `base`, or else from the defaults. `tenant` is null if the
 // request names none, or one that does not exist.
 [[nodiscard]] Result<cluster::QueueRecord> wanted_queue(

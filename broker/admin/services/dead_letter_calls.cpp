@@ -10,6 +10,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
+#include "broker/admin/queues/message_selection.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/inspect/requests.h"
@@ -20,7 +21,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr uint32_t kLettersPerPage = 500;
-constexpr uint32_t kLettersNamedMax = 1000;  // by the IDs of a request, or the count of a skip
+constexpr uint32_t kLettersSkippedMax = 1000;
 // A redrive gives up when the connector makes no room in its queue for so long.
 constexpr std::chrono::seconds kRedriveStall{5};
 
@@ -81,6 +82,17 @@ class LetterQueues {
         question.mutable_read()->set_payload(payload);
         return ask(from.partition, std::move(question));
     }
+    // A page may be empty and not the last. `before` 0 sets no limit.
+    [[nodiscard]] Result<v1::DeadLetterPart> select(const LetterId& from, uint32_t limit,
+                                                    const v1::PinnedSelection& only,
+                                                    uint64_t before = 0) const {
+        v1::DeadLetterQuestion question;
+        question.mutable_read()->set_from(from.number);
+        question.mutable_read()->set_limit(limit);
+        question.mutable_read()->set_before(before);
+        *question.mutable_read()->mutable_only() = only;
+        return ask(from.partition, std::move(question));
+    }
     [[nodiscard]] Result<v1::DeadLetterPart> head(uint32_t partition, uint32_t count,
                                                   uint64_t through) const {
         v1::DeadLetterQuestion question;
@@ -105,8 +117,6 @@ struct LetterShare {
 Result<std::vector<LetterShare>> plan_shares(const LetterQueues& queues,
                                              const v1::DeadLetterChangeRequest& request,
                                              bool redrive) {
-    if (request.ids_size() > static_cast<int>(kLettersNamedMax))
-        return Error{ErrorCode::InvalidArgument, "a request names at most 1000 dead letters"};
     std::vector<std::set<uint64_t>> named(queues.entry().partitions);
     for (const std::string& text : request.ids()) {
         const Result<LetterId> id = queues.parse(text);
@@ -164,23 +174,65 @@ Status take_shares(const LetterQueues& queues, ChangeWait& wait, std::vector<Let
     }
 }
 
+// Takes the selected dead letters of one share page by page, so that no question grows with them.
+// Once a redrive has found no room, it only counts what is left.
+Status take_selected(const LetterQueues& queues, ChangeWait& wait, const LetterShare& whole,
+                     const v1::PinnedSelection& only, v1::DeadLetterChangeReply& reply) {
+    bool stalled = false;
+    for (LetterId from{whole.partition, 0};;) {
+        const auto part =
+            queues.select(from, kLettersPerPage, only, whole.question.take().before());
+        if (!part.ok()) return part.error();
+        std::vector<LetterShare> page{whole};
+        v1::DeadLetterQuestion::Take& take = *page[0].question.mutable_take();
+        for (const v1::DeadLetter& letter : part->page().dead_letters()) {
+            const Result<LetterId> id = queues.parse(letter.id());
+            if (!id.ok()) return id.error();
+            if (!take.redrive() || letter.kind() != "partial") take.add_numbers(id->number);
+        }
+        const auto chosen = static_cast<uint64_t>(take.numbers_size());
+        page[0].left = chosen;
+        const Status taken =
+            reply.dry_run() || stalled ? Status() : take_shares(queues, wait, page);
+        const uint64_t left = reply.dry_run() ? 0 : page[0].left;
+        stalled = stalled || left > 0;
+        reply.set_messages(reply.messages() + chosen - left);
+        reply.set_left(reply.left() + left);
+        if (!taken.ok() || part->page().next().empty()) return taken;
+        if (wait.over()) return Error{ErrorCode::Unavailable, "the time ran out"};
+        const Result<LetterId> last = queues.parse(part->page().next());
+        if (!last.ok()) return last.error();
+        from.number = last->number + 1;
+    }
+}
+
 grpc::Status take_dead_letters(const DeadLetterCall& call,
                                const v1::DeadLetterChangeRequest& request, bool redrive,
                                v1::DeadLetterChangeReply& reply) {
     ChangeWait wait(call.context);
     LetterQueues queues(call.target);
     if (grpc::Status refused = queues.open(request.name()); !refused.ok()) return refused;
+    v1::PinnedSelection only;
+    if (grpc::Status bad = pin_selection(call.target, request.only(), request.ids_size(), only);
+        !bad.ok())
+        return bad;
     Result<std::vector<LetterShare>> shares = plan_shares(queues, request, redrive);
     if (!shares.ok()) return status_of(shares.error());
     const uint64_t chosen = letters_left(*shares);
     reply.set_name(request.name());
     reply.set_dry_run(request.dry_run());
-    reply.set_messages(chosen);
-    if (request.dry_run()) return grpc::Status::OK;
     if (call.context.IsCancelled()) return cancelled();
-    const Status taken = take_shares(queues, wait, *shares);
-    reply.set_left(letters_left(*shares));
-    reply.set_messages(chosen - reply.left());
+    Status taken;
+    if (!selects_all(request.only())) {
+        for (const LetterShare& share : *shares) {
+            if (taken.ok() && share.left > 0)
+                taken = take_selected(queues, wait, share, only, reply);
+        }
+    } else {
+        if (!request.dry_run()) taken = take_shares(queues, wait, *shares);
+        reply.set_left(request.dry_run() ? 0 : letters_left(*shares));
+        reply.set_messages(chosen - reply.left());
+    }
     if (taken.ok()) return grpc::Status::OK;
     // After UNAVAILABLE, a caller would repeat it through another node, for newer ones too.
     return {grpc::StatusCode::DEADLINE_EXCEEDED,
@@ -281,6 +333,9 @@ grpc::Status list_dead_letters(const DeadLetterCall& call, const v1::DeadLetterL
     const Result<LetterId> after =
         request.after().empty() ? LetterId() : queues.parse(request.after());
     if (!after.ok()) return status_of(after.error());
+    v1::PinnedSelection only;
+    if (grpc::Status bad = pin_selection(call.target, request.only(), 0, only); !bad.ok())
+        return bad;
     const uint32_t limit =
         request.limit() == 0 ? kLettersPerPage : std::min(request.limit(), kLettersPerPage);
     constexpr std::size_t kReplyBytesMax = 512U << 10;
@@ -288,7 +343,7 @@ grpc::Status list_dead_letters(const DeadLetterCall& call, const v1::DeadLetterL
          from.partition < queues.entry().partitions; from = {from.partition + 1, 0}) {
         const uint32_t room = limit - static_cast<uint32_t>(reply.dead_letters_size());
         const bool full = room == 0 || reply.ByteSizeLong() >= kReplyBytesMax;
-        const auto part = queues.read(from, full ? 1 : room, false);
+        const auto part = queues.select(from, full ? 1 : room, only);
         if (!part.ok()) return status_of(part.error());
         if (full && !part->page().dead_letters().empty()) {
             reply.set_next(reply.dead_letters().rbegin()->id());
@@ -339,7 +394,7 @@ grpc::Status purge_dead_letters(const DeadLetterCall& call,
 grpc::Status skip_head(const DeadLetterCall& call, const v1::ConnectorSkipRequest& request,
                        v1::ConnectorSkipReply& reply, AdminChange& change) {
     using enum grpc::StatusCode;
-    if (request.count() > kLettersNamedMax)
+    if (request.count() > kLettersSkippedMax)
         return {INVALID_ARGUMENT, "a request skips at most 1000 messages"};
     if (request.through() == 0 && !request.dry_run())
         return {INVALID_ARGUMENT, "`through` is required; a dry run gives its value"};

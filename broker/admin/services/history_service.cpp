@@ -13,6 +13,7 @@
 #include "broker/admin/histories/history_source.h"
 #include "broker/admin/histories/recorded_message.h"
 #include "broker/admin/histories/replay_step.h"
+#include "broker/admin/queues/queue_views.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/history/history_position.h"
@@ -58,11 +59,12 @@ class HistoryService final : public v1::Histories::Service {
                                v1::HistoryReplayReply* reply) override {
         AdminChange& change = AdminCall::of(*context).change;
         grpc::Status status = replay_step({target_, *context, waits_}, *request, *reply);
-        change.after =
-            fmt::format("{} {} queued for {} {}", reply->replayed(),
-                        request->dead_letters() ? "dead letters" : "messages",
-                        request->has_to_client() ? "client" : "connector",
-                        request->has_to_client() ? request->to_client() : request->to_connector());
+        std::string target = "connector " + request->to_connector();
+        if (request->has_to_client()) target = "client " + request->to_client();
+        if (request->has_to_queue())
+            target = "queue " + stored_queue_name(request->to_queue(), request->tenant());
+        change.after = fmt::format("{} {} queued for {}", reply->replayed(),
+                                   request->dead_letters() ? "dead letters" : "messages", target);
         return status;
     }
 

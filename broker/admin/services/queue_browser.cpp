@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "broker/admin/queues/message_selection.h"
 #include "proto/base/hash.h"
 #include "proto/base/hex.h"
 #include "proto/base/number.h"
@@ -109,6 +110,12 @@ Status QueueBrowser::list(const v1::ListRequest& request, const Write& write) {
     Status status = select(request.client_id(), request.group());
     if (status.ok() && !request.after().empty()) status = resume(request.after());
     if (!status.ok()) return status;
+    v1::MessageSelection only;
+    only.set_since(request.since());
+    only.set_until(request.until());
+    const Result<v1::PinnedSelection> times = pin_times(only);
+    if (!times.ok()) return times.error();
+    if (!selects_all(only)) *question_.mutable_times() = *times;
     question_.set_topic(request.topic());
     question_.set_newest_first(request.newest_first());
     question_.set_limit(request.limit());
@@ -118,7 +125,7 @@ Status QueueBrowser::list(const v1::ListRequest& request, const Write& write) {
         if (status = next_page(page); !status.ok()) return status;
         const auto entries = static_cast<uint32_t>(page.messages_size());
         const bool full = request.limit() != 0 && entries >= question_.limit();
-        const bool spent = !request.topic().empty() &&
+        const bool spent = (!request.topic().empty() || question_.has_times()) &&
                            (scanned + page.scanned() >= kScannedMax || steps >= kStepsMax);
         const bool last = page.next().empty() || full || spent;
         if (!last && entries == 0 && page.missing().empty()) continue;

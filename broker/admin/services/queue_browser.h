@@ -2,7 +2,7 @@
 // kept, or those of a shared group's home and parts.
 //
 // Thread: one of gRPC's, which waits. Errors: as values; a part that does not answer is named in
-// the reply. Bounded: with a topic filter, a request ends after kScannedMax messages or kStepsMax
+// the reply. Bounded: with a selection, a request ends after kScannedMax messages or kStepsMax
 // steps, and its reply says where to go on.
 #pragma once
 

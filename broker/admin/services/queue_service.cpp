@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/queues/group_purge.h"
 #include "broker/admin/queues/queue_removal.h"
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/services/change_wait.h"
@@ -96,11 +97,14 @@ class QueueService final : public v1::Queues::Service {
     }
     grpc::Status DeclaredQueueRedrive(Context* context, const Named* request,
                                       Reply* reply) override {
-        return take_dead_letters(*context, *request, *reply, true);
+        return repair(*context, *request, *reply, QueueRepair::Redrive);
     }
     grpc::Status DeclaredQueuePurgeDead(Context* context, const Named* request,
                                         Reply* reply) override {
-        return take_dead_letters(*context, *request, *reply, false);
+        return repair(*context, *request, *reply, QueueRepair::PurgeDead);
+    }
+    grpc::Status DeclaredQueuePurge(Context* context, const Named* request, Reply* reply) override {
+        return repair(*context, *request, *reply, QueueRepair::PurgeJobs);
     }
 
     grpc::Status DelayedList(Context*, const v1::WaitingRequest* request,
@@ -125,8 +129,36 @@ class QueueService final : public v1::Queues::Service {
                    ? not_found("delayed message", request->id())
                    : status;
     }
+    grpc::Status CommandCancel(Context* context, const v1::WaitingRequest* request,
+                               v1::WaitingReply* reply) override {
+        const auto id = WaitingId::parse(request->id());
+        if (!id || !request->topic().empty() || !request->tenant().empty())
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "expected only an ID from the first column of `quoratectl command list`"};
+        if (id->shard.value() >= target_.layout.shards || id->key.due != ClusterTime())
+            return not_found("command", request->id());
+        if (!target_.membership.has(cluster::Feature::KeptMessages))
+            return queue_conflict(
+                "cancelling a command requires feature level 18; finish the upgrade first");
+        v1::WaitingQuestion question;
+        *question.mutable_cancel_command() = *request;
+        const auto part = Leaders(target_).ask<requests::HandleWaiting>(id->shard, question,
+                                                                        Repeat::OnlyIfNotDone);
+        if (!part.ok()) return status_of(part.error());
+        if (part->sent())
+            return queue_conflict(fmt::format(
+                "command {} cannot be cancelled, because its device may have it already",
+                request->id()));
+        *reply = part->page();
+        AdminCall::of(*context).change.after = fmt::format("{} cancelled", reply->cancelled());
+        return reply->cancelled() == 0 ? not_found("command", request->id()) : grpc::Status::OK;
+    }
 
   private:
+    static uint64_t backlog_of(const Reply& reply) {
+        return reply.queue().queued() + reply.queue().retrying();
+    }
+
     static std::string name_of(const auto& request) {
         return stored_queue_name(request.name(), request.tenant());
     }
@@ -156,7 +188,7 @@ class QueueService final : public v1::Queues::Service {
                         AdminChange& audited, std::optional<QueueRecord>& removed) const {
         const auto undefine = [&](const QueueRecord& record, const QueueSurvey& survey) {
             audited = {fmt::format("{}; {} queued, {} dead", audited_queue(record),
-                                   reply.queue().queued(), reply.queue().dead_letters()),
+                                   backlog_of(reply), reply.queue().dead_letters()),
                        "none"};
             list.put(kQueues, record.key(), "");
             removed = record;
@@ -169,7 +201,7 @@ class QueueService final : public v1::Queues::Service {
         removed = survey.undefined(name_of(request));
         if (!removed) return not_found("queue", request.name());
         survey.describe(*removed, *reply.mutable_queue());
-        audited = {fmt::format("no definition; {} queued", reply.queue().queued()), "none"};
+        audited = {fmt::format("no definition; {} queued", backlog_of(reply)), "none"};
         return grpc::Status::OK;
     }
 
@@ -243,30 +275,14 @@ class QueueService final : public v1::Queues::Service {
         return grpc::Status::OK;
     }
 
-    grpc::Status take_dead_letters(const Context& context, const Named& request, Reply& reply,
-                                   bool redrives) const {
-        AdminChange& audited = AdminCall::of(context).change;
-        const auto take = [&](const QueueRecord& record,
-                              const QueueSurvey& survey) -> grpc::Status {
-            const std::string dead = cluster::dead_letter_group(record.group());
-            audited.after = fmt::format("{} dead letters", reply.queue().dead_letters());
-            const ShardId shard = cluster::shard_of_group(dead, target_.layout);
-            v1::WaitingQuestion question;
-            v1::WaitingQuestion::Take& step = *question.mutable_take();
-            step.set_group(dead);
-            step.set_to(redrives ? record.group() : "");
-            step.set_before(request.dry_run() ? 0 : survey.group(dead).next());
-            if (survey.group(dead).settings().empty())
-                return {grpc::StatusCode::UNAVAILABLE,
-                        "the shard of the dead letters is not ready; try again"};
-            for (ChangeWait wait(context);;) {
-                const auto part = Leaders(target_).ask<requests::HandleWaiting>(shard, question);
-                if (!part.ok()) return status_of(part.error());
-                if (!part->more()) return grpc::Status::OK;
-                if (!wait.pause())
-                    return {grpc::StatusCode::DEADLINE_EXCEEDED,
-                            "only some dead letters were taken; repeat the command"};
-            }
+    grpc::Status repair(const Context& context, const Named& request, Reply& reply,
+                        QueueRepair how) const {
+        const auto take = [&](const QueueRecord& record, const QueueSurvey& survey) {
+            grpc::Status status =
+                repair_queue(target_, context, how, record, survey, request, reply);
+            AdminCall::of(context).change.after = fmt::format(
+                "{} {}", reply.taken(), how == QueueRepair::PurgeJobs ? "jobs" : "dead letters");
+            return status;
         };
         const grpc::Status held = target_.definitions.require(
             request.dry_run(), kQueues, key_of(request), if_revision_of(request));

@@ -36,6 +36,7 @@ void add_listener_commands(CommandTable& table);
 void add_cert_commands(CommandTable& table);
 void add_tenant_commands(CommandTable& table);
 void add_waiting_commands(CommandTable& table);
+void add_queue_repair_commands(CommandTable& table);
 void add_user_commands(CommandTable& table);
 void add_acl_commands(CommandTable& table);
 void add_apply_command(CommandTable& table);
@@ -65,6 +66,8 @@ Handler listing(const char* method, Asked (*ask)(const Request&),
 [[nodiscard]] std::string shown_status(const v1::ClusterStatusReply& cluster, const Output& form);
 // `client ban` and `user ban`, and their `unban`
 [[nodiscard]] Answer<ExitCode> change_ban(AdminClient& client, const Request& request);
+// `queue purge --declared`
+[[nodiscard]] Answer<ExitCode> purge_declared(AdminClient& client, const Request& request);
 // `node logs` and `audit tail`
 [[nodiscard]] Answer<ExitCode> tail_log(AdminClient& client, const Request& request);
 // `trace tail` and `client watch`

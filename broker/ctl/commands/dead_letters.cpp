@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/selection.h"
 #include "broker/ctl/shards.h"
 #include "proto/base/number.h"
 
@@ -16,6 +17,7 @@ Answer<ExitCode> list_letters(AdminClient& client, const Request& request) {
     v1::DeadLetterListRequest asked;
     asked.set_name(request.name);
     asked.set_after(request.clients.after);
+    if (auto refusal = send_selection(client, request, *asked.mutable_only())) return *refusal;
     v1::DeadLetterListReply all;
     const auto listed = [&all] { return static_cast<uint32_t>(all.dead_letters_size()); };
     do {
@@ -52,6 +54,7 @@ Answer<ExitCode> take_letters(bool redrive, AdminClient& client, const Request& 
     asked.set_dry_run(request.dry_run);
     for (const std::string& id : request.words)
         asked.add_ids(id);
+    if (auto refusal = send_selection(client, request, *asked.mutable_only())) return *refusal;
     v1::DeadLetterChangeReply reply;
     Progress progress(request, redrive ? "redriving" : "purging");
     const char* method = redrive ? "Connectors.DeadLetterRedrive" : "Connectors.DeadLetterPurge";
@@ -125,6 +128,7 @@ void add_dead_letter_commands(CommandTable& table) {
     const Flag name{"NAME", &to.name, "", "Name of the connector", check_not_empty};
     const Flag ids{"[ID]", &to.words, "", "Only these dead letters (default: all)",
                    check_not_empty};
+    const char* const since = "Only those that were rejected at this time or later";
     table.add_lasting(
         "connector skip", skip_messages,
         "Move the first message of a connector's queue to its dead letters. The connector "
@@ -142,7 +146,8 @@ void add_dead_letter_commands(CommandTable& table) {
     table.add_group("connector dead-letters", "Inspect, redrive and purge rejected messages.");
     table.add("connector dead-letters list", list_letters,
               "List a connector's dead letters with their causes, oldest first.",
-              "archive --limit 20", name, table.limit, table.after, table.watch);
+              "archive --limit 20\narchive --since 1h",
+              around_selection(to, since, {name}, {table.limit, table.after, table.watch}));
     table.add("connector dead-letters show", show_letter,
               "Print a dead letter with its payload and properties.", "archive\narchive 0-17 --raw",
               name,
@@ -153,10 +158,11 @@ void add_dead_letter_commands(CommandTable& table) {
                       Handler(std::bind_front(take_letters, true)),
                       "Move dead letters to the end of the connector's queue, in their original "
                       "order. No other subscriber gets them.",
-                      "archive\narchive 0-17 0-18", name, ids, table.dry_run);
+                      "archive\narchive 0-17 0-18\narchive --topic 'plant/7/#' --since 2h",
+                      around_selection(to, since, {name, ids}, {table.dry_run}));
     table.add_lasting("connector dead-letters purge", Handler(std::bind_front(take_letters, false)),
-                      "Delete dead letters.", "archive --dry-run\narchive 0-17 --yes", name, ids,
-                      table.yes, table.dry_run);
+                      "Delete dead letters.", "archive --dry-run\narchive 0-17 --yes",
+                      around_selection(to, since, {name, ids}, {table.yes, table.dry_run}));
 }
 
 }  // namespace quorate::ctl

@@ -208,6 +208,8 @@ class Replay {
         copy_range(selection_, *asked.mutable_range());
         if (!target.client.empty()) asked.set_to_client(target.client);
         if (!target.connector.empty()) asked.set_to_connector(target.connector);
+        if (!target.queue.empty()) asked.set_to_queue(target.queue);
+        asked.set_tenant(target.tenant);
         asked.set_dead_letters(target.dead_letters);
         asked.set_dry_run(request_.dry_run);
         if (limit_ != 0) asked.set_limit(limit_ - taken());
@@ -250,8 +252,10 @@ class Replay {
 
 Answer<ExitCode> replay_history(AdminClient& client, const Request& request) {
     const ReplayTarget& target = request.replay;
-    if (target.client.empty() == target.connector.empty())
-        return Refusal{ExitCode::Usage, "give either --to or --to-connector"};
+    if (std::ranges::count(std::array{target.client, target.connector, target.queue}, "") != 2)
+        return Refusal{ExitCode::Usage, "give either --to or --to-connector or --queue"};
+    if (!target.tenant.empty() && target.queue.empty())
+        return Refusal{ExitCode::Usage, "--tenant needs --queue"};
     if (target.dead_letters && target.connector.empty())
         return Refusal{ExitCode::Usage, "--dead-letters needs --to-connector"};
     if (auto refusal = check_selection(request)) return *refusal;
@@ -328,16 +332,18 @@ void add_history_commands(CommandTable& table) {
               "Leave out payloads and user properties; the role read is then enough"}}));
     table.add_lasting(
         "history replay", replay_history,
-        "Put recorded messages into the queue of one durable session, sink or rule. After a "
-        "failover it exits with 5 and prints the flags to continue with.",
+        "Put recorded messages into a declared queue, or the queue of one durable session, sink or "
+        "rule. After a failover it exits with 5 and prints the flags to continue with.",
         "plant --since 2h --to billing --dry-run\nplant --since 2h --to billing --yes\n"
-        "dead --to-connector archive --dead-letters --yes",
+        "plant --since 2h --queue jobs --yes\ndead --to-connector archive --dead-letters --yes",
         with_selection_flags(
             to, "Maximum number of messages (default: all)",
             {{"--to", &to.replay.client, "CLIENT", "Client ID of a durable session",
               check_not_empty},
              {"--to-connector", &to.replay.connector, "NAME", "Name of a sink or a rule",
               check_not_empty},
+             {"--queue", &to.replay.queue, "NAME", "Name of a declared queue", check_not_empty},
+             {"--tenant", &to.replay.tenant, "NAME", "The tenant of that queue", check_not_empty},
              {"--dead-letters", &to.replay.dead_letters, "",
               "Take only the dead letters of that connector, under their original topics"},
              table.yes,

@@ -4,6 +4,7 @@
 #include <quorate/v1/shards.pb.h>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/selection.h"
 #include "broker/ctl/shards.h"
 
 namespace quorate::ctl {
@@ -51,6 +52,23 @@ Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
     return answer;
 }
 
+// Only the jobs of a declared queue fill the columns behind the part.
+void drop_unused_job_columns(Rows& rows) {
+    const auto part = std::ranges::find(rows.titles, "PART");
+    if (part == rows.titles.end()) return;
+    const auto first = static_cast<std::size_t>(part - rows.titles.begin()) + 1;
+    for (std::size_t column = rows.titles.size(); column-- > first;) {
+        const auto unused = [column](const auto& row) {
+            return row.at(column) == "-" || row.at(column) == "0";
+        };
+        if (!std::ranges::all_of(rows.rows, unused)) continue;
+        const auto at = static_cast<std::ptrdiff_t>(column);
+        rows.titles.erase(rows.titles.begin() + at);
+        for (std::vector<std::string>& row : rows.rows)
+            row.erase(row.begin() + at);
+    }
+}
+
 Answer<ExitCode> show_queue(AdminClient& client, const Request& request) {
     v1::ListRequest asked = list_request(request);
     asked.set_newest_first(request.clients.newest_first);
@@ -59,9 +77,13 @@ Answer<ExitCode> show_queue(AdminClient& client, const Request& request) {
         "Shards.QueueShow", {"number", "topic", "qos", "bytes", "state", "seconds_left"}};
     add_origin_columns(list.columns, request.output);
     if (request.clients.shared) list.columns.emplace_back("part");
+    if (request.clients.shared && request.output.for_people())
+        list.columns.insert(list.columns.end(),
+                            {"due_at", "attempt", "failed_at", "worker", "failure"});
     list.adjust = [](Rows& rows) {
         rows.sort = false;
         name_sender_column(rows);
+        drop_unused_job_columns(rows);
     };
     return list_pages(client, request, asked, list);
 }
@@ -77,6 +99,20 @@ Answer<ExitCode> peek_queue(AdminClient& client, const Request& request) {
     if (auto refusal = client.call({"Shards.QueuePeek"}, asked, reply)) return *refusal;
     Rows rows = message_rows(reply.message(), reply.properties(), request.output);
     return show_message(request, reply, std::move(rows), reply.payload(), reply.message().bytes());
+}
+
+Answer<ExitCode> purge_queue(AdminClient& client, const Request& request) {
+    const ClientQuery& query = request.clients;
+    if (query.declared && query.shared)
+        return Refusal{ExitCode::Usage, "give either --declared or --shared, not both"};
+    if (query.declared) return purge_declared(client, request);
+    if (!request.only.empty())
+        return Refusal{ExitCode::Usage, "--topic, --since and --until need --declared"};
+    auto answer = remove_from_shard("Shards.QueuePurge", client, request);
+    auto* const refusal = std::get_if<Refusal>(&answer);
+    if (refusal != nullptr && refusal->code == ExitCode::NotFound && !query.shared)
+        refusal->text += "; for a declared queue, add --declared";
+    return answer;
 }
 
 }  // namespace
@@ -111,12 +147,19 @@ void add_queue_commands(CommandTable& table) {
               Flag{"--number", &table.to.number, "NUMBER",
                    "Message number from `queue show` (default: the oldest)"},
               table.raw);
-    table.add("queue purge", std::bind_front(remove_from_shard, "Shards.QueuePurge"),
-              "Delete a queue's messages. Messages in flight stay, and so do QoS 2 messages that "
-              "may have been sent.",
-              "pump-7 --dry-run\npump-7 --yes\n--shared '$share/workers/jobs/#' --yes",
-              Flag{"CLIENT", &table.to.name, "", whose, check_not_empty}, shared, table.yes,
-              table.dry_run);
+    table.add(
+        "queue purge", purge_queue,
+        "Delete a queue's messages. Messages in flight stay, and so do QoS 2 messages that "
+        "may have been sent.",
+        "pump-7 --dry-run\npump-7 --yes\n--shared '$share/workers/jobs/#' --yes\n"
+        "--declared jobs --topic 'jobs/mail/#' --until 1d --dry-run",
+        around_selection(table.to, "Only jobs that entered the queue at this time or later",
+                         {{"CLIENT", &table.to.name, "",
+                           std::string(whose) + ", or with --declared a name", check_not_empty},
+                          shared,
+                          {"--declared", &query.declared, "",
+                           "A declared queue, whose jobs the next three flags can select"}},
+                         {table.yes, table.dry_run}));
 }
 
 }  // namespace quorate::ctl

@@ -6,6 +6,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/definitions/key_flags.h"
 #include "broker/ctl/definitions/queues.h"
+#include "broker/ctl/durations.h"
 
 namespace quorate::ctl {
 namespace {
@@ -17,6 +18,43 @@ struct WaitingFlags {
     KeyFlags settings{queue_keys()};
     bool delete_data = false;
 };
+
+std::string job_duration_text(uint32_t ms) {
+    return ms % 1000 == 0 ? fmt::format("{}s", ms / 1000) : fmt::format("{}ms", ms);
+}
+
+// Programs know the columns by their places, so only people get `cells` before the end.
+void add_cells(std::vector<std::string>& row, std::ptrdiff_t place, const Output& form,
+               std::initializer_list<std::string> cells) {
+    row.insert(form.for_people() ? row.begin() + place : row.end(), cells);
+}
+
+void add_job_columns(const v1::DeclaredQueueListReply& reply, const Output& form, Rows& out) {
+    constexpr std::ptrdiff_t kBehindQueued = 5;
+    const bool wide = form != OutputForm::Table;
+    add_cells(out.titles, kBehindQueued, form, {"OPEN", "RETRYING", "OLDEST"});
+    if (wide)
+        out.titles.insert(out.titles.end(),
+                          {"RETRY DELAY", "RETRY DELAY MAX", "ACK TIMEOUT", "PREFETCH", "QOS0"});
+    auto row = out.rows.begin();
+    for (const v1::DeclaredQueue& queue : reply.queues()) {
+        std::vector<std::string>& cells = *row++;
+        std::string oldest = std::to_string(queue.oldest_age_seconds());
+        if (form.for_people())
+            oldest = queue.queued() + queue.retrying() == 0
+                         ? "-"
+                         : rounded_duration(queue.oldest_age_seconds());
+        add_cells(cells, kBehindQueued, form,
+                  {std::to_string(queue.open()), std::to_string(queue.retrying()), oldest});
+        if (!wide) continue;
+        const v1::QueueSettings& set = queue.settings();
+        cells.insert(
+            cells.end(),
+            {job_duration_text(set.retry_delay_ms()), job_duration_text(set.retry_delay_max_ms()),
+             set.ack_timeout_ms() == 0 ? "off" : job_duration_text(set.ack_timeout_ms()),
+             set.prefetch() == 0 ? "auto" : std::to_string(set.prefetch()), set.qos0()});
+    }
+}
 
 Answer<ExitCode> list_declared(const WaitingFlags& flags, AdminClient& client,
                                const Request& request) {
@@ -47,6 +85,7 @@ Answer<ExitCode> list_declared(const WaitingFlags& flags, AdminClient& client,
             "with `quoratectl queue set {0} --cross-tenant` or --no-cross-tenant",
             queue.name(), counted(queue.passed_over(), "message")));
     }
+    add_job_columns(reply, request.output, out);
     return tell(request, reply, std::move(out));
 }
 
@@ -66,6 +105,11 @@ Answer<ExitCode> put_declared(const WaitingFlags& flags, AdminClient& client,
     if (auto refusal = client.call(
             {creates ? "Queues.DeclaredQueueCreate" : "Queues.DeclaredQueueUpdate"}, asked, reply))
         return *refusal;
+    const v1::QueueSettings& set = asked.settings();
+    if (!reply.queue().settings().has_qos0() &&
+        (set.has_retry_delay_ms() || set.has_retry_delay_max_ms() || set.has_ack_timeout_ms() ||
+         set.has_prefetch() || set.has_qos0()))
+        remark("warning: the server is older than this program, and ignores the settings for jobs");
     for (const std::string& warning : reply.warnings())
         remark("warning: " + warning);
     const std::string done = creates ? fmt::format("created; workers subscribe to $share/{}/{}",
@@ -77,28 +121,22 @@ Answer<ExitCode> put_declared(const WaitingFlags& flags, AdminClient& client,
         request.name);
 }
 
-Answer<ExitCode> act_on_declared(const WaitingFlags& flags, AdminClient& client,
+Answer<ExitCode> delete_declared(const WaitingFlags& flags, AdminClient& client,
                                  const Request& request) {
     v1::DeclaredQueueRequest asked;
     asked.set_name(request.name);
     asked.set_tenant(flags.tenant);
     asked.set_delete_data(flags.delete_data);
     set_write_flags(request, asked);
-    const bool deletes = request.command == "queue delete";
-    const bool redrives = request.command == "queue redrive";
-    const char* const take =
-        redrives ? "Queues.DeclaredQueueRedrive" : "Queues.DeclaredQueuePurgeDead";
     v1::DeclaredQueueReply reply;
-    if (auto refusal = client.call({deletes ? "Queues.DeclaredQueueDelete" : take}, asked, reply))
-        return *refusal;
-    const std::string letters = counted(reply.queue().dead_letters(), "dead letter");
-    const std::string line =
-        deletes ? fmt::format("queue {} {} deleted with {} and {}", request.name,
-                              request.dry_run ? "would be" : "was",
-                              counted(reply.queue().queued(), "message"), letters)
-                : fmt::format("{}: {}{}", letters, request.dry_run ? "would be " : "",
-                              redrives ? "queued again" : "deleted");
-    return tell_line(request, reply, line, request.name);
+    if (auto refusal = client.call({"Queues.DeclaredQueueDelete"}, asked, reply)) return *refusal;
+    const v1::DeclaredQueue& queue = reply.queue();
+    return tell_line(request, reply,
+                     fmt::format("queue {} {} deleted with {} and {}", request.name,
+                                 request.dry_run ? "would be" : "was",
+                                 counted(queue.queued() + queue.retrying(), "message"),
+                                 counted(queue.dead_letters(), "dead letter")),
+                     request.name);
 }
 
 // Follows `next` until --limit is reached.
@@ -142,12 +180,15 @@ Answer<ExitCode> list_waiting(const WaitingFlags& flags, AdminClient& client,
              {}};
     for (const v1::WaitingMessage& each : reply.messages()) {
         const v1::QueueEntry& message = each.message();
-        out.names.push_back(delayed ? each.id() : each.target());
-        out.rows.push_back(
-            {out.names.back(), message.topic(), delayed ? each.due_at() : each.receipt_topic(),
-             std::to_string(message.qos()), size_text(message.bytes(), request.output),
-             message.received_at(), message.client_id(), message.user()});
+        out.names.push_back(each.id());
+        out.rows.push_back({delayed ? each.id() : each.target(), message.topic(),
+                            delayed ? each.due_at() : each.receipt_topic(),
+                            std::to_string(message.qos()),
+                            size_text(message.bytes(), request.output), message.received_at(),
+                            message.client_id(), message.user()});
+        if (!delayed) add_cells(out.rows.back(), 0, request.output, {each.id(), each.command_id()});
     }
+    if (!delayed) add_cells(out.titles, 0, request.output, {"ID", "COMMAND ID"});
     return tell(request, reply, std::move(out));
 }
 
@@ -160,6 +201,17 @@ Answer<ExitCode> cancel_delayed(const WaitingFlags& flags, AdminClient& client,
                      fmt::format("{}: {}cancelled", counted(reply.cancelled(), "delayed message"),
                                  request.dry_run ? "would be " : ""),
                      flags.id);
+}
+
+Answer<ExitCode> cancel_command(const WaitingFlags& flags, AdminClient& client,
+                                const Request& request) {
+    v1::WaitingReply reply;
+    if (auto refusal = walk_waiting("Queues.CommandCancel", flags, client, request, reply))
+        return *refusal;
+    return tell_line(
+        request, reply,
+        fmt::format("command {} {} cancelled", flags.id, request.dry_run ? "would be" : "was"),
+        flags.id);
 }
 
 }  // namespace
@@ -177,8 +229,9 @@ void add_waiting_commands(CommandTable& table) {
     const Flag topic{"--topic", &flags->filter, "FILTER", "Only topics that match",
                      check_not_empty};
     table.add("queue declared", with(list_declared),
-              "List the declared queues with their backlogs and settings.", "--tenant acme", tenant,
-              table.watch);
+              "List the declared queues with their waiting, open, retrying and dead jobs. -o wide "
+              "shows all settings.",
+              "--tenant acme", tenant, table.watch);
     table.add(
         "queue create", with(put_declared),
         "Declare a queue, which keeps the messages of a shared group also while it has no member.",
@@ -191,17 +244,12 @@ void add_waiting_commands(CommandTable& table) {
               "jobs --max-deliveries 3\njobs --max-age off",
               flags->settings.between({name, tenant}, {table.if_revision, table.dry_run}));
     table.add(
-        "queue delete", with(act_on_declared),
+        "queue delete", with(delete_declared),
         "Delete a declared queue. It is refused while the queue holds messages.",
         "jobs --yes\njobs --delete-data --dry-run", name, tenant,
         Flag{"--delete-data", &flags->delete_data, "", "Also delete its messages and dead letters"},
         table.if_revision, table.yes, table.dry_run);
-    table.add("queue redrive", with(act_on_declared),
-              "Put the dead letters of a declared queue back into it.", "jobs", name, tenant,
-              table.dry_run);
-    table.add("queue purge-dead", with(act_on_declared),
-              "Delete the dead letters of a declared queue.", "jobs --yes", name, tenant, table.yes,
-              table.dry_run);
+    add_queue_repair_commands(table);
     table.add_group("delayed", "List and cancel delayed messages.");
     table.add("delayed list", with(list_waiting),
               "List the delayed messages that wait, without payloads.",
@@ -212,10 +260,15 @@ void add_waiting_commands(CommandTable& table) {
               "7-86400123-42 --yes\n--topic 'plant/8/#' --dry-run",
               Flag{"[ID]", &flags->id, "", "ID from `delayed list`"}, topic, tenant, table.yes,
               table.dry_run);
-    table.add_group("command", "List commands to single devices. `publish --target` sends one.");
+    table.add_group("command",
+                    "List and cancel commands to single devices. `publish --target` sends one.");
     table.add("command list", with(list_waiting),
               "List the commands that their devices have not acknowledged.", "--topic 'pumps/#'",
               topic, tenant, table.limit, table.after, table.watch);
+    table.add("command cancel", with(cancel_command),
+              "Cancel a command that its device has not been sent yet.", "7-0-42 --yes",
+              Flag{"ID", &flags->id, "", "ID from `command list`", check_not_empty}, table.yes,
+              table.dry_run);
 }
 
 }  // namespace quorate::ctl

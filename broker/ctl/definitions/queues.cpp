@@ -28,6 +28,28 @@ constexpr ValueType kQueueAge{"AGE", "a duration in whole seconds, such as 90s o
                               },
                               "s"};
 
+std::optional<uint64_t> parse_job_delay(std::string_view text) {
+    return broker::parse_duration(text).transform(
+        [](auto delay) { return static_cast<uint64_t>(delay.count()); });
+}
+
+constexpr ValueType kJobDelay{"DELAY", "a duration of at most 49d, such as 500ms or 5m",
+                              parse_job_delay, "ms"};
+constexpr ValueType kJobTimeout{
+    "LIMIT", "a duration of at most 49d, such as 30s, or off",
+    [](std::string_view text) { return parse_job_delay(text == "off" ? "0s" : text); }, "ms"};
+constexpr ValueType kJobPrefetch{"NUMBER", "1 to 65535, or auto",
+                                 [](std::string_view text) -> std::optional<uint64_t> {
+                                     if (text == "auto") return 0;
+                                     const uint64_t jobs = broker::parse_integer(text).value_or(0);
+                                     if (jobs == 0 || jobs > UINT16_MAX) return std::nullopt;
+                                     return jobs;
+                                 }};
+constexpr ValueType kJobQos0{
+    "MODE", "persist or live", [](std::string_view text) {
+        return text == "persist" || text == "live" ? std::optional<uint64_t>(0) : std::nullopt;
+    }};
+
 constexpr auto kQueueKeys = std::to_array<Key>({
     {"name", "name", &kTextValue},
     {"filter", "filter", &kTextValue},
@@ -43,9 +65,21 @@ constexpr auto kQueueKeys = std::to_array<Key>({
     {"max_age", "settings.max_age_seconds", &kQueueAge,
      "Drop a message that has waited this long, such as 7d (default: off)", "0"},
     {"max_deliveries", "settings.max_deliveries", &kQueueCount,
-     "Make a message a dead letter after this many deliveries without an acknowledgement "
-     "(default: off)",
+     "Make a job a dead letter after this many failed attempts (default: off)", "0"},
+    {"retry_delay", "settings.retry_delay_ms", &kJobDelay,
+     "How long a job waits after its first failed attempt; it then doubles (default: 1s)", "1000"},
+    {"retry_delay_max", "settings.retry_delay_max_ms", &kJobDelay,
+     "The longest wait between two attempts (default: 5m)", "300000"},
+    {"ack_timeout", "settings.ack_timeout_ms", &kJobTimeout,
+     "An attempt has failed if its worker does not answer for this long, or off (default: 5m)",
+     "300000"},
+    {"prefetch", "settings.prefetch", &kJobPrefetch,
+     "The most jobs that one worker holds; auto follows its speed, from 20 up (default: auto)",
      "0"},
+    {"qos0", "settings.qos0", &kJobQos0,
+     "persist stores a QoS 0 publish as a job; live gives it only to a connected worker (default: "
+     "persist)",
+     "persist", nullptr, nullptr, "persist live"},
     {"emqx", "settings.emqx", &kSwitchValue,
      "Workers may also subscribe to $queue/NAME and $queue/NAME/FILTER", "false", "--no-emqx",
      "Take --emqx back"},

@@ -266,6 +266,34 @@ Status ShardLook::requeue(const Requeue& command) const {
     });
 }
 
+Status ShardLook::add_jobs(std::string_view group,
+                           std::span<const std::string_view> messages) const {
+    std::vector<JobId> ids(messages.size());
+    const Status named = on_leader([&]() -> Status {
+        if (shard_.disk_full() || majority_lacks_space(*shard_.replica()))
+            return Error{ErrorCode::Io, "the disks of the target's shard are full"};
+        std::ranges::generate(ids, [this] { return shard_.next_job_id(); });
+        return {};
+    });
+    if (!named.ok()) return named;
+    std::vector<std::string> jobs;
+    std::vector<CommandBody> commands;
+    jobs.reserve(messages.size());  // the commands refer to them
+    for (const std::string_view flat : messages) {
+        mqtt::MessageView message = *mqtt::decode_message(flat);
+        message.retain = false;
+        message.publisher = 0;  // The original publisher must not be paced for this copy.
+        message.stamp = 0;
+        EnqueueGroup command;
+        command.group = group;
+        command.message = jobs.emplace_back(new_job(message, ids[commands.size()]));
+        command.admitted = true;  // Only the last answer is seen, so no limit may refuse another.
+        commands.emplace_back(command);
+    }
+    const auto done = commit(commands);
+    return done.ok() ? Status() : done.error();
+}
+
 Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {
     bool presence = false;
     const Status found = read([&](const ShardRunner& shard) {

@@ -72,6 +72,10 @@ class ShardLook {
                                                 uint64_t before, Effect effect) const;
     // LimitExceeded: nothing was queued, because the queue or the disk has no room.
     [[nodiscard]] Status requeue(const Requeue& command) const;
+    // Gives a declared queue these flat messages as new jobs. Requires: they are valid, and the
+    // caller has checked the queue's room.
+    [[nodiscard]] Status add_jobs(std::string_view group,
+                                  std::span<const std::string_view> messages) const;
     // Subscribers are not told.
     [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
     // The same for the first that match after the cursor. Requires: a valid filter.

@@ -85,20 +85,29 @@ TEST_CASE_METHOD(Folder, "a file of queues is read, or its fault is named", "[ct
     const auto read = [this](const std::string& keys) {
         return with({{"q.yaml", "queues:\n- {name: a, filter: x}\n- {" + keys + "}"}});
     };
-    CHECK(read("name: a, tenant: t, filter: y, max_bytes: 2KiB, max_age: 2m, emqx: true").empty());
+    CHECK(read("name: a, tenant: t, filter: y, max_bytes: 2KiB, max_age: 2m, emqx: true, "
+               "retry_delay: 250ms, retry_delay_max: 1m, ack_timeout: off, prefetch: 7, qos0: live")
+              .empty());
     const auto lines = [this](std::size_t at) {
         return key_lines(queue_keys(),
                          entry_of<v1::DeclaredQueuePutRequest>(state.of(kQueues).at(at)));
     };
     CHECK(lines(0) == fmt::format("filter: x\nmax_messages: {}\nmax_bytes: {}\nfull: pace\n"
-                                  "max_age: 0s\nmax_deliveries: 0\nemqx: false\n",
+                                  "max_age: 0s\nmax_deliveries: 0\nretry_delay: 1000ms\n"
+                                  "retry_delay_max: 300000ms\nack_timeout: 300000ms\nprefetch: 0\n"
+                                  "qos0: persist\nemqx: false\n",
                                   kQueueMessagesDefault, kQueueBytesDefault));
     CHECK(lines(1) ==
           "filter: y\nmax_messages: 12000000\nmax_bytes: 2048\nfull: pace\nmax_age: 120s\n"
-          "max_deliveries: 0\nemqx: true\n");
+          "max_deliveries: 0\nretry_delay: 250ms\nretry_delay_max: 60000ms\nack_timeout: 0ms\n"
+          "prefetch: 7\nqos0: live\nemqx: true\n");
     for (const auto& [keys, fault] : std::map<std::string, std::string>{
              {"name: a, filter: y", "queue \"a\" has the same name as the one at "},
              {"name: b", "expected a name and a filter"},
+             {"name: b, filter: y, prefetch: 65536", "prefetch: expected 1 to 65535, or auto"},
+             {"name: b, filter: y, retry_delay: 50d",
+              "retry_delay: expected a duration of at most"},
+             {"name: b, filter: y, qos0: keep", "qos0: expected persist or live"},
              {"name: b, filter: ~", "filter: expected a single value"},
              {"name: b, filter: y, filter: z", "queues.filter: set twice"},
              {"name: b, filter: y, max_age: 1500ms", "max_age: expected a duration"},

@@ -3,7 +3,7 @@
 import { call, hasRole, messageOf } from "../lib/api.js";
 import { commandLine, quoratectl } from "../lib/command.js";
 import { block, h, literal, update } from "../lib/dom.js";
-import { bytes, count, duration, fromBase64, plural } from "../lib/format.js";
+import { bytes, count, dateTime, duration, fromBase64, plural } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { card, notice, region, table } from "../lib/widgets.js";
 import { originFacts, propertiesView, receivedAt, sender, senderUser } from "./message_facts.js";
@@ -20,7 +20,7 @@ const POLICIES = new Map([
   ["reject", "When the queue is full, new messages are refused and their publishers get an error."],
 ]);
 const STATES = new Map([["waiting", "Waiting"], ["expired", "Expired"], ["sent", "Possibly sent"],
-  ["received", "Received"]]);
+  ["received", "Received"], ["retrying", "Retrying"]]);
 
 /** @param {string} alert */
 function advice(alert) {
@@ -119,11 +119,17 @@ export function messageTable(queue, entries, empty) {
     { title: "Received", cell: receivedAt },
     { title: "Sender", optional: true, cell: sender },
     { title: "User", optional: true, cell: senderUser },
-    { title: "State", optional: true, cell: ({ state, seconds_left: left }) =>
-      `${STATES.get(state) ?? state}${left ? `, expires in ${duration(left)}` : ""}` },
+    { title: "State", optional: true, cell: ({ state, seconds_left: left, due_at: due }) =>
+      `${STATES.get(state) ?? state}${due ? ` at ${dateTime(due)}` : ""}` +
+      `${left ? `, expires in ${duration(left)}` : ""}` },
     { title: "QoS", numeric: true, optional: true, cell: (entry) => entry.qos },
     { title: "Size", numeric: true, cell: (entry) => bytes(entry.bytes) },
   ];
+  if (entries.some((entry) => entry.failure)) {
+    columns.push({ title: "Last failure", cell: ({ failure }) => literal(failure) },
+      { title: "Failed", optional: true, cell: ({ failed_at: at }) => at && dateTime(at) },
+      { title: "Worker", optional: true, cell: ({ worker }) => literal(worker) });
+  }
   if (queue.group) columns.unshift({ title: "Part", optional: true, cell: ({ part }) => part });
   if (hasRole("inspect")) {
     columns.push({ title: "Payload", numeric: true, cell: (entry) => h("button",
