@@ -59,7 +59,7 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
         notice->payload = view->payload;
         std::string flat;
         mqtt::encode_message(flat, *notice);
-        put_output(*session, flat);
+        put_output(*session, flat, 0);
         // Settle the input now: the letter could be dropped before the rule's acknowledgement is
         // committed, and the next connection would then handle the input again.
         if (queued) settle_inputs(*session, std::span(&body.number, 1));
