@@ -55,7 +55,7 @@ class RepairCases:
             answer = call("PUT", f"declared-queues/{self.name}", {"settings": bad})
             self.assertEqual(answer.status, 400, bad)
         self.assertEqual(settings(), [250, 60_000, 0, 7, "live"])
-        self.assertRegex(self.told("-o", "wide", "queue", "declared"), r"250ms +60s +off +7 +live")
+        self.assertRegex(self.told("-o", "csv", "queue", "declared"), "250ms,60s,off,7,live")
 
     def test_waiting_open_and_retrying_jobs_are_told_apart_and_all_paged(self):
         self.create(*AN_HOUR, "--prefetch", "1")
@@ -152,7 +152,7 @@ class RepairCases:
     def test_the_dead_letters_of_a_connector_are_selected_in_the_same_way(self):
         def letters(verb, *flags):
             return self.read("connector", "dead-letters", verb, self.name, *flags)
-        self.put({self.name: {"from": [f"{self.name}/#"],
+        self.put({self.name: {"from": [f"{self.name}/#"], "queue": {"bytes": "1MiB"},
                               "republish": {"topic": "out/${json:/absent}"}}})
         self.await_state(self.name)
         for topic in "aab":
