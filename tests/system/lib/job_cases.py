@@ -326,14 +326,18 @@ class GuiltCases:
         worker = self.worker()
 
         def ended():
+            return len(set(self.texts(done))) == 295 and self.queue()["dead_letters"] >= 5
+
+        def goes_on():
             nonlocal worker
+            before = len(done)
             while work(worker, poison, done):
                 worker.ping()
                 worker.abort()
                 worker = self.worker(node=next(nodes))
-            dead = self.queue()["dead_letters"]
-            return dead >= 5 and dead + len(set(self.texts(done))) >= 300
-        wait_until(ended, lambda: f"{len(done)} are done: {self.queue()}")
+            return len(done) > before or ended()
+        while not ended():
+            wait_until(goes_on, lambda: f"{len(done)} are done: {self.queue()}")
         self.await_empty(dead_letters=5)
         letters = self.dead_letters(5)
         self.assertCountEqual(self.texts(letters), poison)
