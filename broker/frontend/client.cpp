@@ -239,9 +239,14 @@ void Client::on_refusal(mqtt::ReasonCode reason, std::string_view reason_string)
     constexpr std::size_t kReasonBytesMax = 256;  // It is stored with the job.
     if (worker() == nullptr) return;
     worker()->refusal = fmt::format("0x{:02X}", mqtt::number(reason));
-    if (!reason_string.empty() && reason_string.size() <= kReasonBytesMax &&
-        !mqtt::has_control_character(reason_string))
-        worker()->refusal.append(" ").append(reason_string);
+    std::string text(reason_string.substr(0, kReasonBytesMax));
+    while (!mqtt::valid_utf8(text))
+        text.pop_back();
+    // The text of an exception often has several lines.
+    std::ranges::replace_if(
+        text, [](char each) { return static_cast<unsigned char>(each) < ' '; }, ' ');
+    if (!text.empty() && !mqtt::has_control_character(text))
+        worker()->refusal.append(" ").append(text);
 }
 
 PaceAccount& Client::pace_account() {

@@ -30,6 +30,15 @@ OpenJobs::Job job_of(uint64_t name, uint64_t group, const cluster::JobSettings& 
             cluster::was_overdue(message)};
 }
 
+// A worker with room to spare shows that the queue is empty, so another worker may be idle.
+bool is_better_elsewhere(const WorkerState& worker, LoopTime now) {
+    constexpr LoopTime kHeldMax{2'000};
+    if (worker.held.size() != 1 || now < worker.held.front().taken_at + kHeldMax) return false;
+    const cluster::WorkerLoad& load = worker.open.load();
+    return (load.stalled && load.overdue > 0) ||
+           worker.open.size() + 1 < load.prefetch(worker.fixed_max, UINT16_MAX);
+}
+
 // The channel keeps a clean session's jobs while their right is unknown.
 bool awaits_rights(const Channel& channel) {
     return channel.checks_deliveries() && !channel.durable() &&
@@ -260,6 +269,7 @@ void JobDesk::watch(Client& client) {
     // Other workers get the held jobs. The first stays, or a suspect might never find one idle.
     const bool stalls = worker.held.size() > 1 &&
                         worker.open.stalls_behind(worker.held.front().taken_at, loop_.now);
+    front_end_.subscriptions().tell_window(client);  // A queue's prefetch may have changed.
     if (worker.open.load() != worker.told) tell_load(client);
     for (const OpenJobs::Failed& job : overdue)
         give_back(client, job);
@@ -268,6 +278,12 @@ void JobDesk::watch(Client& client) {
                      "the queue's --ack-timeout");
     }
     if (stalls) return_held(client, 1);
+    if (is_better_elsewhere(worker, loop_.now)) {
+        const uint64_t name = take_held(worker).job.name;
+        if (client.session.durable) client.channel().cancel_reserved(MessageNumber(name));
+        give_back(client, {name, FailureCause::Stalled});
+        client.window_open();
+    }
     Channel& channel = client.channel();
     const uint16_t unanswered = worker.open.load().overdue;
     const bool fills_window = unanswered >= channel.window() && !channel.window_reduced() &&
@@ -278,7 +294,7 @@ void JobDesk::watch(Client& client) {
         channel.disconnect(mqtt::ReasonCode::QuotaExceeded,
                            "jobs that were never answered leave no room for new ones");
     }
-    if (fills_window || keeps_id || !overdue.empty()) release(client);
+    if (fills_window || keeps_id || !worker.held.empty()) release(client);
 }
 
 void JobDesk::tick() {

@@ -96,8 +96,9 @@ class FullQueueCases:
         writer, sent = self.client(None), []
 
         def waits():
-            sent.append(str(len(sent)))
-            self.assertEqual(writer.publish(f"{rule}/1", sent[-1], qos=1).code, 0)
+            for _ in range(10):  # A poll is slow, so one message each would take too long.
+                sent.append(str(len(sent)))
+                self.assertEqual(writer.publish(f"{rule}/1", sent[-1], qos=1).code, 0)
             return self.metric("queued_messages", rule) > 50
         wait_until(waits, "the rule's own queue grows", MOVE_DEADLINE)
         self.expect_jobs(sent)

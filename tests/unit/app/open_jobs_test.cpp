@@ -39,24 +39,39 @@ TEST_CASE("Of a hung worker's jobs only the oldest is charged", "[G18]") {
     CHECK(jobs.load().prefetch(0, 3) == 0);
 
     jobs.sent(job_named(4), kJobsBegin + LoopTime(1'100));
-    CHECK(jobs.settle(1, true, kJobsBegin + LoopTime(1'500)) == OpenJobs::Found::Overdue);
+    for (uint64_t name = 1; name <= 3; ++name) {
+        CHECK(jobs.admits(job_named(5), 0) == (name == 1));
+        CHECK(jobs.settle(name, true, kJobsBegin + LoopTime(1'500)) == OpenJobs::Found::Overdue);
+    }
     CHECK(jobs.load().prefetch(0, 100) == cluster::WorkerLoad::kPrefetchMin);
     CHECK(jobs.take_overdue(kJobsBegin + LoopTime(2'499)).empty());
     CHECK(jobs.take_overdue(kJobsBegin + LoopTime(2'500)) == Blamed{{4, Blame::TimedOut}});
 }
 
-TEST_CASE("A job that a hung worker gets is charged only the second time", "[G18]") {
+TEST_CASE("A job behind a stale one is charged only after a long silence", "[G18]") {
     OpenJobs jobs = with_jobs(1);
     LoopTime now = kJobsBegin + LoopTime(1'000);
     REQUIRE(jobs.take_overdue(now).size() == 1);
-    jobs.sent(job_named(2), now);
-    now += LoopTime(1'000);
-    CHECK(jobs.take_overdue(now) == Blamed{{2, Blame::Stalled}});
-    jobs.sent({3, 7, 1'000, false, true}, now);
-    now += LoopTime(1'000);
-    CHECK(jobs.take_overdue(now) == Blamed{{3, Blame::TimedOut}});
-    jobs.sent(job_named(4), now);
-    CHECK(jobs.take_all(true) == Blamed{{4, Blame::Suspected}});
+    for (uint64_t name = 2; name <= 5; ++name) {
+        jobs.sent({name, 7, 1'000, false, name != 4}, now);
+        now += LoopTime(1'000);
+        CHECK(jobs.take_overdue(now) ==
+              Blamed{{name, name < 5 ? Blame::Stalled : Blame::TimedOut}});
+    }
+    jobs.sent(job_named(6), now);
+    CHECK(jobs.take_all(true) == Blamed{{6, Blame::Suspected}});
+}
+
+TEST_CASE("A serial worker's second slow job charges no job that waits behind it", "[G18]") {
+    OpenJobs jobs = with_jobs(2);
+    REQUIRE(jobs.take_overdue(kJobsBegin + LoopTime(1'000)).size() == 2);
+    jobs.sent({3, 7, 1'000, false, true}, kJobsBegin + LoopTime(1'000));
+    jobs.settle(1, true, kJobsBegin + LoopTime(1'500));
+    CHECK(jobs.take_overdue(kJobsBegin + LoopTime(2'500)) == Blamed{{3, Blame::Stalled}});
+    CHECK_FALSE(jobs.admits(job_named(4), 0));
+    // It may never answer these two.
+    CHECK(jobs.take_overdue(kJobsBegin + LoopTime(5'500)).empty());
+    CHECK(jobs.admits(job_named(4), 0));
 }
 
 TEST_CASE("A parallel worker's other answers do not extend the time of a job that hangs", "[G18]") {
