@@ -66,9 +66,9 @@ class JobScenario {
     struct Job {
         Kind kind = Kind::Good;
         bool done = false;
-        bool once = false;  // Its sender has not sent it again, which would make a second job.
-        std::string id{};
-        std::map<uint32_t, Micros> refused_at{};  // by attempt
+        // A failover can repeat a publish, which makes a second job. These are the times at which
+        // the attempts of each were refused, by its ID.
+        std::map<std::string, std::map<uint32_t, Micros>> refused_at{};
     };
 
     static Plan plan_of(uint64_t seed) {
@@ -98,8 +98,6 @@ class JobScenario {
 
     void send() {
         if (!sender_.idle()) return;
-        if (!jobs_.empty()) jobs_.rbegin()->second.once = sender_.connections() == sent_on_;
-        sent_on_ = sender_.connections();
         const std::string payload = fmt::format("{:06}", jobs_.size());
         const uint64_t draw = random_.below(40);
         jobs_[payload].kind = draw < 4 ? static_cast<Kind>(draw) : Kind::Good;
@@ -125,15 +123,18 @@ class JobScenario {
             static_cast<uint32_t>(std::stoul("0" + property(heard, cluster::kJobAttemptProperty)));
         if (id.empty() || attempt == 0 || attempt > kAttempts)
             broken_ = fmt::format("G18: attempt {} of job '{}'", attempt, id);
-        if (job.once && !job.id.empty() && job.id != id) broken_ = "G18: another ID for " + id;
-        job.id = id;
+        if (payloads_.try_emplace(id, heard.payload).first->second != heard.payload)
+            broken_ = "G18: two jobs have the ID " + id;
+        if (attempt > 1 && !job.refused_at.empty() && !job.refused_at.contains(id))
+            broken_ = "G18: a later attempt has another ID: " + id;
+        std::map<uint32_t, Micros>& refused_at = job.refused_at[id];
         // The clocks of the nodes drift, so a tenth of the delay may be missing.
-        const auto before = job.refused_at.find(attempt - 1);
-        if (job.once && before != job.refused_at.end() &&
+        const auto before = refused_at.find(attempt - 1);
+        if (before != refused_at.end() &&
             heard.at < before->second + (Micros{kDelay_ms} * 900 << (attempt - 2)))
             broken_ = "G18: an early retry of " + heard.payload;
         if (job.kind == Kind::Refused) {
-            job.refused_at.try_emplace(attempt, heard.at);
+            refused_at.try_emplace(attempt, heard.at);
             worker.acknowledge(heard.id, mqtt::ReasonCode::UnspecifiedError);
         } else if (job.kind == Kind::Good) {
             worker.acknowledge(heard.id);
@@ -168,7 +169,7 @@ class JobScenario {
     std::deque<Guest> workers_;
     std::array<std::size_t, 3> seen_{};
     std::array<uint32_t, 3> connections_{};
-    uint32_t sent_on_ = 0;
+    std::map<std::string, std::string> payloads_;  // by ID
     std::map<std::string, Job> jobs_;
     std::string broken_;
 };
