@@ -121,7 +121,8 @@ TEST_CASE("every key has a field, and every setting a key", "[ctl]") {
     v1::DeclaredQueuePutRequest queue;
     const auto fill = [](std::span<const Key> keys, google::protobuf::Message& to) {
         for (const Key& key : keys)
-            CHECK((set_key(key, "true", to) || set_key(key, "1", to) || set_key(key, "1s", to)));
+            CHECK((set_key(key, "true", to) || set_key(key, "1", to) || set_key(key, "1s", to) ||
+                   set_key(key, "live", to)));
     };
     const auto is_full = [](const google::protobuf::Message& message) {
         std::vector<const google::protobuf::FieldDescriptor*> present;
