@@ -207,7 +207,11 @@ class Access(ServiceCase):
         proxy.stop()
         proxy.answer = lambda request: 502
         proxy.start()
+        # Paused, so that the three make one batch however slowly they are published.
+        self.assertEqual(self.ctl("pause", self.name)[0], 0)
+        self.await_state(self.name, "paused")
         self.publish("plant/a/alarm", b"2", b"3", b"4")
+        self.assertEqual(self.ctl("resume", self.name)[0], 0)
         self.await_retries(self.metric("retries_total", self.name) + 2)
         proxy.answer = lambda request: 200
         # A batch that had been suspected would arrive in halves.
