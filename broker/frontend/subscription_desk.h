@@ -195,7 +195,7 @@ class SubscriptionDesk {
                                                   const std::string& filter);
     // Entries that access rules deny have their code then. False: one waits for the auth hook.
     [[nodiscard]] bool judge(Client& client, Request& request, Slice slice);
-    // Of an allowed subscription with a share name. False: a declared queue refuses it.
+    // Prepares an allowed shared subscription. Returns false if a declared queue refuses it.
     [[nodiscard]] bool prepare_member(Client& client, SubscribeEntry& entry);
     // Of a durable session: what it is subscribed to, as far as this loop knows.
     void note_held(Client& client, const Request& request);

@@ -576,7 +576,7 @@ class ShardState {
 
     // Delayed messages.
     [[nodiscard]] const DelayedMessages& delayed() const;
-    // Whose delayed messages the command would add to. Nothing: it adds none, or has been applied.
+    // Returns whose delayed messages the command adds to, unless it adds none or has been applied.
     [[nodiscard]] std::optional<DelayedHolder> adds_delayed(const Command& command) const;
     // The cluster time at which the first one above `after` is due.
     [[nodiscard]] std::optional<ClusterTime> next_delayed(DelayedKey after = {}) const;

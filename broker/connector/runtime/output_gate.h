@@ -16,7 +16,7 @@ namespace quorate::broker::connector {
 // As a PUBLISH of MQTT 5.
 [[nodiscard]] bool fits_packet(const mqtt::MessageView& message, uint32_t packet_size_max);
 
-// Of an output whose topic begins with `$delayed/`. It points into the output.
+// Returns the envelope of an output for a `$delayed/` topic. The result points into the output.
 [[nodiscard]] std::optional<mqtt::Envelope> envelope_of(const mqtt::Message& output);
 // Nothing: it is a Unix time that is too far away.
 [[nodiscard]] std::optional<uint32_t> seconds_until(const mqtt::Envelope& delayed);
